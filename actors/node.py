@@ -18,10 +18,10 @@ from msgspec.structs import replace
 
 from .leader import ControlBeat, ControlLoop, ControlTick
 from .leader.answers.cluster import COPY, PLAN
-from .leader.answers.previews import PlanMore, Previews
+from .leader.answers.previews.plans import PlanMore, Previews
+from .leader.answers.previews.state_copies import ForgetCopy
 from .leader.answers.questions import UnknownQuestion, answer_question
 from .leader.answers.services import CALL
-from .leader.answers.state_copies import ForgetCopy
 from .member.member import Member, Observer
 from .member.reliable_send import send_reliably
 from .messages import (

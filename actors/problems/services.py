@@ -34,7 +34,7 @@ from ..causes.stored import decode, decode_any, decode_failure, describe, split_
 from ..responses import ProblemView
 from ..state.machine import ClusterState
 from ..state.queries.waiting_reasons import Obstacle, obstacle
-from ..state.services.evidence import has_failed_first_start
+from ..state.services.starts.evidence import has_failed_first_start
 from ..state.specs.directories import is_directory
 from ..state.tables import restarts
 from ..state.tables.exit_history import KEPT, Exit

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from ..state.machine import ClusterState
 from ..state.rules import Rules
+from ..state.specs.replacements import Replacement
 from ..state.tables.services import Service
+from ..state.tables.undecided import Facts
 from ..state.values.commands import RecordReplacements
-from ..state.values.replacements import Replacement
 from .replacement import decide_replacement
 
 MAX_EXAMINED = 200
@@ -18,14 +19,22 @@ def plan_replacements(state: ClusterState) -> RecordReplacements | None:
     if state.rules < Rules.REPLACEMENTS_ARE_RECORDED:
         return None
     table = state.service_table()
+
+    def list_facts(number: int) -> Facts:
+        """List everything that `replacement.py` reads, and what the log has of its result."""
+        service = table.all[number]
+        of_stack = service.stack, service.like_compose, service.is_joined
+        return service.version, service.has_volumes, of_stack, service.recorded_replacement
+
     due = {}
-    for service in table.undecided.take(MAX_EXAMINED):
+    for number in table.undecided.take(MAX_EXAMINED, list_facts):
+        service = table.all[number]
         if _keeps_older_policy(service):
-            table.undecided.postpone(service)
+            table.undecided.forget(number)
             continue
         replacement = decide_replacement(service)
         if replacement == service.recorded_replacement:
-            table.undecided.confirm(service)
+            table.undecided.confirm(number, list_facts(number))
         else:
             due[service.name] = replacement
     return RecordReplacements(services=due) if due else None

@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ..state.specs.replacements import CAUTIOUS, Order, Replacement
 from ..state.specs.service import ServiceSpec, has_docker_networks
 from ..state.specs.service_data import DataPlace, ServiceData, describe_data
 from ..state.specs.volumes import Owner
 from ..state.tables.services import Service
-from ..state.values.replacements import CAUTIOUS, Order, Replacement
 
 _LACKS_LINE = "its file lacks `x-raftyard: {like_compose: true}`, which `raftyard up` implies"
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..state.machine import ClusterState
-from ..state.services.standbys import free_places
+from ..state.standbys.standbys import free_places
 from ..state.values.standbys import Database
 
 

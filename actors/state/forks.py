@@ -56,7 +56,7 @@ def fork_slices(state: ClusterState) -> Generator[None, None, ClusterState]:
                 continue  # It refers to the copies of other tables.
             case ServiceTable():
                 own = ServiceTable(tuple([copy.copy(one) for one in value.all.values()]), value.next_number)
-                own.undecided.waiting = {number: own.all[number] for number in value.undecided.waiting}
+                own.undecided.waiting = dict(value.undecided.waiting)
             case _:
                 own = _own(value)
         setattr(made._tables, name, own)

@@ -9,11 +9,11 @@ import msgspec
 from .machine import ClusterState
 from .nodes.hosts import Hosts
 from .rules import Rules
-from .services import major_upgrades, standbys
 from .services.dependencies import wait_for_dependencies
 from .specs.backups import VolumeBackup
 from .specs.service import ServiceSpec
 from .specs.volumes import LOST, Volume, is_anonymous
+from .standbys import major_upgrades, standbys
 from .tables.volume_backups import BackupRecord
 from .tables.volume_moves import MovingVolumes
 from .tables.volume_places import tasks_with

@@ -102,7 +102,7 @@ class Rules(IntEnum):
     """Domains can be wildcards, and have guards and other settings, which older hosts would not apply."""
 
     DATABASES_HAVE_STANDBYS = 10
-    """A service can be a database with standbys (`services/standbys.py`)."""
+    """A service can be a database with standbys (`standbys/standbys.py`)."""
 
     ERRORS_FAIL_UPDATES = 11
     """An update fails if its replicas answer most requests with errors (`rollouts/request_failures.py`)."""
@@ -136,7 +136,7 @@ class Rules(IntEnum):
     DNS_IS_MANAGED = 14
     """The state has DNS zones, and the addresses at which hosts serve domains (`domains/dns.py`)."""
     DATABASES_ARE_UPGRADED = 14
-    """A database with standbys can get a new major version (`services/major_upgrades.py`)."""
+    """A database with standbys can get a new major version (`standbys/major_upgrades.py`)."""
 
     STACKS_HAVE_COPIES = 15
     """The volumes of a stack can be in a pool, which is copied to other hosts (`copies/`)."""
@@ -163,7 +163,7 @@ class Rules(IntEnum):
     """Hosts accept the images that clients upload through other hosts (`frontdoor/images/uploads.py`)."""
     RELEASES_HAVE_CANARIES = 16
     """Such stacks have other defaults for updates, so a spec records whether it states the usual ones
-    (`older_rollbacks/update_defaults.py`)."""
+    (`specs/older_updates/update_defaults.py`)."""
     UNDONE_JOBS_RUN_AGAIN = 16
     """A job that services depend on runs again if its data has gone back in time (`volumes/undone_jobs.py`)."""
     NOTES_ARE_RECORDED = 16
@@ -226,7 +226,8 @@ class Rules(IntEnum):
     """A job that has started is only replaced or removed after its end, unless a user ends it
     (`services/running_jobs.py`)."""
     SUCCESS_NEEDS_EVIDENCE = 19
-    """Hosts report that sites and new databases listen, and nothing has worked before (`services/evidence.py`)."""
+    """Hosts report that sites and new databases listen, and nothing has worked before
+    (`services/starts/evidence.py`)."""
     BACKUPS_ARE_USABLE = 19
     """A spec tells `pause: false` from no setting, and has the path of a directory in its project. A stack's token may
     add both (`access/admin_changes.py`)."""

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from raftyard.actors.state.older_rollbacks.update_defaults import why_runs_once
+from raftyard.actors.state.specs.older_updates.update_defaults import why_runs_once
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.specs.volumes import Owner, has_anonymous_volumes
 

@@ -10,7 +10,7 @@ import pytest
 from cluster_hosts import SECRET, ClusterHosts, identity, record
 
 from raftyard.actors.errors import UnknownCluster
-from raftyard.actors.leader.answers import state_copies as copies
+from raftyard.actors.leader.answers.previews import state_copies as copies
 from raftyard.actors.messages import ORCHESTRATOR
 from raftyard.actors.requests import (
     AddNodeRequest,

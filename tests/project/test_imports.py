@@ -176,8 +176,9 @@ def test_every_rule_catches_its_breach_and_lets_the_rest_pass() -> None:
 
 FREE_CHOICES = """
     releases.choice  releases.plans  releases.wording
-    specs.service_data  specs.database_files  specs.database_images  older_rollbacks.shared_databases
-    services.first_starts  releases.listing  releases.departure_choice  specs.exclusive_resources
+    specs.service_data  specs.database_files  specs.database_images  specs.older_updates.shared_databases
+    services.starts.first_starts  releases.listing  releases.departure_choice  releases.exclusive_resources
+    specs.database_backups
 """
 ONLY_ANSWER = ("queries/", "services/volume_sharing.py", "tasks/assignments.py")
 """The last two only use databases for the assignments of hosts, which are not part of the state."""

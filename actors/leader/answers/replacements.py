@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from ...responses import DataView, ReplacementView
+from ...state.specs.replacements import Replacement
 from ...state.specs.service_data import describe_data
 from ...state.values.records import ServiceRecord
-from ...state.values.replacements import Replacement
 
 
 def view_replacement(replacement: Replacement) -> ReplacementView:

@@ -16,7 +16,7 @@ from ...responses import ChangedService, ServiceDetail
 from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
 from ...rollouts.request_failures import is_judged
-from ...state.services.evidence import has_failed_first_start
+from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary

@@ -16,9 +16,9 @@ from msgspec.structs import replace
 from ...messages import Report, VolumeJob, VolumeJobStatus
 from ...state.machine import ClusterState
 from ...state.rules import Rules
-from ...state.services.standbys import has_member_with_data
 from ...state.specs.directories import is_directory
 from ...state.specs.service import wanted_runtime
+from ...state.standbys.standbys import has_member_with_data
 from ...state.tables.volume_backups import BackupJob, BackupRecord
 from ...state.values.commands import NEWER, Command, EndBackupJob, RestoreVolume, SeeDirectory, StartBackupJob
 from ...state.values.volume_backups import BackupJobKind

@@ -1,4 +1,4 @@
-"""Collects the evidence that replicas have started, which `state/services/evidence.py` records.
+"""Collects the evidence that replicas have started, which `state/services/starts/evidence.py` records.
 
 For a site, that is the port of its domain. For a database in its first start, any port will do that others can reach:
 the images of databases import their dumps with a temporary server that has none, but can pass a health check.

@@ -12,9 +12,9 @@ from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain
 from ...state.services.kept_images import names_other_image
 from ...state.specs.redaction import redacted
+from ...state.specs.replacements import Replacement
 from ...state.specs.service import LOADS, TEMPLATE, ServiceSpec, is_same_template
 from ...state.values.records import Outcome, ServiceRecord
-from ...state.values.replacements import Replacement
 from ..placement.measured_usage import Measured
 from .copies import HANDOVER, TAKEOVER, Heirs, hand_over_pools, take_over_pools
 from .credentials import exposure_by

@@ -10,13 +10,15 @@ import msgspec
 
 from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
-from ..older_rollbacks.shared_databases import stop_database_first
-from ..services import evidence, first_starts, like_compose, nested
+from ..services import like_compose, nested
 from ..services.dependencies import is_in_way_of_step, is_waiting, unmet, unmet_for_update
 from ..services.retries import waits_for_newer_image
 from ..services.running_jobs import select_outdated_runs
+from ..services.starts import evidence, first_starts
 from ..services.updates import order_of, policy_of
 from ..specs.networking import KnownStack, StackNetworking
+from ..specs.older_updates.shared_databases import stop_database_first
+from ..specs.replacements import Replacement
 from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, wanted_runtime
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
@@ -39,7 +41,6 @@ from ..values.records import (
     StackRecord,
     Template,
 )
-from ..values.replacements import Replacement
 from .standbys import obstacles, placed_database
 from .waiting_reasons import find_delay, why_held_back
 

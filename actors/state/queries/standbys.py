@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from ...causes.delays import Filter, MembersMove, NodeAway, NodeUnsuitable, NoOtherHost, Unsuitable
 from ...causes.kinds import Cause
-from ..services.standbys import free_places, places_of
+from ..standbys.standbys import free_places, places_of
 from ..tables.cluster_tables import ClusterTables
 from ..tables.node_filters import NodeFilters
 from ..tables.services import Service

@@ -20,14 +20,13 @@ from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
-from ..services.first_starts import is_database_starting
 from ..services.outcomes import CRASHES
 from ..services.running_jobs import list_leaving_jobs, select_runs
+from ..services.starts.first_starts import is_database_starting
 from ..services.updates import monitored_ms
 from ..services.volume_sharing import written_volumes
 from ..specs.database_images import find_database
 from ..specs.directories import overlap
-from ..specs.exclusive_resources import NamedSpec, list_conflicts
 from ..specs.kept_settings import keep_stack_settings
 from ..specs.service import ServiceSpec, has_docker_networks, is_temporary
 from ..specs.service_data import describe_data
@@ -39,6 +38,7 @@ from ..tables.services import Service
 from ..values.departures import Departure, Leaver, Obstacle
 from ..values.task_states import TaskState
 from .departures import list_heirs
+from .exclusive_resources import NamedSpec, list_conflicts
 from .reading import Timeline, read_stack
 
 MAX_RETRY_MS = 10_000

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from ..services.first_starts import is_database_starting
+from ..services.starts.first_starts import is_database_starting
 from ..values.releases import Release, Version
 from .reading import ReleaseOutcome, Timeline
 

@@ -9,12 +9,12 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ..domains.kept_guards import keep_guards_since
-from ..services.upgrade_specs import with_edition
 from ..services.volume_sharing import written_volumes
 from ..specs.backups import keep_backup_additions
 from ..specs.kept_settings import keep_in_rollback, request_rollback
 from ..specs.service import ServiceSpec
 from ..specs.volumes import Owner, volumes_of
+from ..standbys.upgrade_specs import with_edition
 from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import steps_of
 from ..tables.services import Service, with_count_of

@@ -44,13 +44,13 @@ from . import (
 )
 from .copy_checks import check_copied_once, check_keeps_copies
 from .cron import replace_run
-from .evidence import prepare_deployment
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
 from .retries import retry_failures
 from .single_restarts import restart_replica
 from .standby_checks import check_standbys
+from .starts.evidence import prepare_deployment
 from .stopping import check_may_start, start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
 

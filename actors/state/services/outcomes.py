@@ -21,7 +21,8 @@ from ..tables.releases import subject_of
 from ..tables.services import Service, has_finished
 from ..values.releases import Progress, Runs, Version
 from ..values.task_states import TaskState
-from . import evidence, served
+from . import served
+from .starts import evidence
 
 CRASHES = 3
 """After so many crashes of a replica, the status also says that it keeps crashing."""

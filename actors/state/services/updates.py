@@ -16,13 +16,13 @@ from ...causes.stored import encode
 from ..domains.kept_guards import spec_before_release
 from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
+from ..specs.replacements import CAUTIOUS, Order, Replacement
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
 from ..tables.services import Service, UpdateStatus, is_completed, with_count_of
 from ..tables.tasks import Tasks
 from ..tables.versions import is_unproven, pinned_image, remember_image
 from ..values.changes import Change
 from ..values.records import Listening, ServiceRecord
-from ..values.replacements import CAUTIOUS, Order, Replacement
 from ..values.task_states import TaskState
 from . import served
 from .copy_checks import with_copies_of

@@ -50,7 +50,8 @@ def find_redis_to_save(name: str, spec: ServiceSpec, stack: str, volume: str) ->
     if not own or not (contains(volume, own) or is_among(volume, (own,))):
         return None
     words = [*(spec.entrypoint or ()), *spec.command]
-    if any(word == "-c" or word.startswith("redis-server ") for word in words):
+    programs = [word.partition(" ")[0] for word in words if " " in word]
+    if "-c" in words or "redis-server" in programs:
         words = re.findall(r"[^\s'\"]+", " ".join(words))  # A shell splits them.
     options = dict(pairwise([*words, *spec.env.get("REDIS_ARGS", "").split()]))
     if options.get("--appendonly") == "yes":

@@ -11,8 +11,8 @@ from collections.abc import Collection, Iterable, Mapping
 
 from msgspec.structs import replace
 
-from ..older_rollbacks.update_defaults import why_runs_once
 from .domains import list_own_ports
+from .older_updates.update_defaults import why_runs_once
 from .service import ServiceSpec, TakenOver, has_docker_networks, has_docker_ports
 from .volumes import Owner, staying_mounts
 

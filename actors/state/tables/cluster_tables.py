@@ -13,6 +13,7 @@ import msgspec
 
 from ..rules import Rules
 from ..specs.networking import StackNetworking
+from ..specs.replacements import CAUTIOUS
 from ..specs.service import Simulated
 from ..values.certificates import CertificateRecord
 from ..values.changes import Change
@@ -25,7 +26,6 @@ from ..values.owners import OwnerRecord
 from ..values.records import NodeRecord, Outcome, StoredNotice, TokenRecord
 from ..values.registry_logins import RegistryLogin
 from ..values.removals import PreviousDeployment, RemovedService
-from ..values.replacements import CAUTIOUS
 from ..values.settings import Settings
 from ..values.task_states import TaskState
 from ..values.volume_backups import SshKey

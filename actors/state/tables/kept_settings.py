@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ..older_rollbacks.update_defaults import without_stated_defaults
 from ..rules import Rules
 from ..specs.kept_settings import keep_settings, keep_stack_settings
 from ..specs.networking import decide_networking
+from ..specs.older_updates.update_defaults import without_stated_defaults
 from ..specs.port_publishers import StackDefaults
 from ..specs.service import ServiceSpec
 from ..values.commands import PutStack

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import msgspec
 
-from ..older_rollbacks.update_defaults import derive_replacement
 from ..specs.domains import PortClaim, Site, claims_of, sites_of
+from ..specs.older_updates.update_defaults import derive_replacement
+from ..specs.replacements import Replacement
 from ..specs.service import HostPort, ServiceSpec, is_same_template, is_temporary, template_of
 from ..specs.shared_addresses import Claimant, list_withheld_ports, select_sites
 from ..specs.volumes import Owner, located, volumes_of
@@ -22,7 +23,6 @@ from ..values.records import (
     ServiceRecord,
     UpdateStatus as UpdateStatus,
 )
-from ..values.replacements import Replacement
 from ..values.volume_sharing import DeclaredVolume
 from . import restarts
 from .exit_history import Exit, MemoryKill
@@ -153,7 +153,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     awaits_backup: bool = False
     """Whether its new version waits for the backups before its release (`state/releases/backups.py`)."""
     opened_ports: tuple[int, tuple[int, ...]] = (0, ())
-    """A template, and the ports of domains on which its replicas have listened (`state/services/evidence.py`)."""
+    """A template, and the ports of domains on which its replicas have listened
+    (`state/services/starts/evidence.py`)."""
     is_first_start: bool = False
     """Whether no replica has listened since it was created, or got a new volume. It only matters for databases."""
     first_start_failure: int = 0
@@ -562,7 +563,7 @@ class ServiceTable:
         )
         for numbers in listed:
             numbers.pop(service.number, None)
-        self.undecided.forget(service)
+        self.undecided.forget(service.number)
         self.returning = None
         if self._publishing.pop(service.number, None) is not None:
             self._claims = None
@@ -681,7 +682,7 @@ class ServiceTable:
         """Must be called after each change to the counts of a service."""
         spec = service.spec
         if not service.is_removed:
-            self.undecided.waiting[service.number] = service
+            self.undecided.waiting[service.number] = None
         if spec.cluster is not None:
             self._nested[service.number] = None
         is_watched = spec.autoscale is not None or spec.is_cron or spec.simulate.has_load or bool(spec.backups)

@@ -5,50 +5,40 @@ This is a cache, and no part of the replicated state. After a restart, it lists 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
-if TYPE_CHECKING:
-    from .services import Service
+Facts = tuple[object, ...]
+"""Everything that the decision for a service depends on."""
 
 
 class UndecidedServices:
-    """Any change adds a service to `waiting`. It stays there until the log has the right decision."""
+    """Any change adds the number of a service to `waiting`. It stays there until the log has the right decision."""
 
     def __init__(self) -> None:
-        self.waiting: dict[int, Service] = {}
-        """By number."""
-        self._confirmed: dict[int, tuple[object, ...]] = {}
+        self.waiting: dict[int, None] = {}
+        self._confirmed: dict[int, Facts] = {}
         """By number: the facts for which the recorded decision was right."""
 
-    def take(self, limit: int) -> list[Service]:
+    def take(self, limit: int, list_facts: Callable[[int], Facts]) -> list[int]:
         """Return some services whose facts have changed. Most only have other tasks, and are dropped."""
         changed, unchanged = [], []
-        for number, service in self.waiting.items():
-            if self._confirmed.get(number) == _list_facts(service):
+        for number in self.waiting:
+            if self._confirmed.get(number) == list_facts(number):
                 unchanged.append(number)
                 continue
-            changed.append(service)
+            changed.append(number)
             if len(changed) == limit:
                 break
         for number in unchanged:
             del self.waiting[number]
         return changed
 
-    def confirm(self, service: Service) -> None:
+    def confirm(self, number: int, facts: Facts) -> None:
         """Note that the log has the right decision for a service."""
-        self._confirmed[service.number] = _list_facts(service)
-        del self.waiting[service.number]
+        self._confirmed[number] = facts
+        del self.waiting[number]
 
-    def postpone(self, service: Service) -> None:
+    def forget(self, number: int) -> None:
         """Leave a service alone until its next change."""
-        del self.waiting[service.number]
-
-    def forget(self, service: Service) -> None:
-        self.waiting.pop(service.number, None)
-        self._confirmed.pop(service.number, None)
-
-
-def _list_facts(service: Service) -> tuple[object, ...]:
-    """List everything that `scheduling/replacement.py` reads, and what it has decided."""
-    of_stack = service.stack, service.like_compose, service.is_joined
-    return service.version, service.has_volumes, of_stack, service.recorded_replacement
+        self.waiting.pop(number, None)
+        self._confirmed.pop(number, None)

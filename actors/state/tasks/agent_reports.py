@@ -8,9 +8,10 @@ import msgspec
 from ...causes.memory import read_kill
 from ..older_rollbacks import tracking
 from ..rules import Rules
-from ..services import evidence, image_lookups
+from ..services import image_lookups
 from ..services.kept_images import record_brought
 from ..services.like_compose import record_hostname, set_stopped
+from ..services.starts import evidence
 from ..simulation import stay_simulated as simulation
 from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, MemoryKill, with_exits, with_kill

@@ -7,11 +7,11 @@ import msgspec
 from ..releases.departures import is_successor
 from ..releases.images import list_next_rollback_images, may_be_local_image
 from ..rules import Rules
-from ..services.failed_starts import with_consequences
-from ..services.first_starts import is_new_database
 from ..services.image_lookups import lookups_of
 from ..services.kept_images import list_rejected
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
+from ..services.starts.failed_starts import with_consequences
+from ..services.starts.first_starts import is_new_database
 from ..services.updates import must_reopen_ports, need_to_listen
 from ..services.volume_sharing import VolumeSharing
 from ..specs.domains import address_of, domain_ports, list_port_aliases

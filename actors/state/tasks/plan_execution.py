@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ..rules import Rules
-from ..services import standbys, updates
+from ..services import updates
+from ..standbys import standbys
 from ..tables import exit_history, gpus, restarts, volume_places
 from ..tables.node_filters import within_limit
 from ..tables.services import Service, at_a_time

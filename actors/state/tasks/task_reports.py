@@ -10,7 +10,8 @@ import numpy as np
 
 from ..older_rollbacks import deployments
 from ..rules import Rules
-from ..services import evidence, host_faults, jobs, like_compose, outcomes, served, updates
+from ..services import host_faults, jobs, like_compose, outcomes, served, updates
+from ..services.starts import evidence
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, version_that_ran, volume_places
 from ..tables.cluster_tables import ClusterTables

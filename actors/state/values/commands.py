@@ -19,6 +19,7 @@ from ..specs.backups import VolumeBackup
 from ..specs.bounds import MAX_CAPACITY as MAX_CAPACITY, MAX_REPLICAS as MAX_REPLICAS
 from ..specs.constraints import Machine
 from ..specs.placeholders import needs_newer_nodes
+from ..specs.replacements import Replacement
 from ..specs.service import NEWER_IN_SPECS, NestedCluster, ServiceSpec
 from .certificates import CertificateRecord
 from .copies import HandoverStep, PoolStep
@@ -30,7 +31,6 @@ from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
 from .releases import ReleaseBackup
 from .removals import Definition
-from .replacements import Replacement
 from .standbys import Decision
 from .volume_backups import AnonymousPath, BackupJobKind, Snapshot, SshKey
 

@@ -9,13 +9,13 @@ from typing import Any, Literal
 import msgspec
 
 from ..specs.constraints import Machine
+from ..specs.replacements import CAUTIOUS, Replacement
 from ..specs.service import HostPort, ServiceSpec, Simulated
 from ..specs.volumes import Owner, located
 from .commands import Availability, ClusterNode, Notice, ServiceRequest
 from .departures import Departure
 from .like_compose import KeptSlot, LikeCompose
 from .needs import Needs
-from .replacements import CAUTIOUS, Replacement
 from .task_states import TaskState
 from .volume_sharing import AllowedWriters
 
@@ -350,7 +350,7 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_last_attempt: bool = False
     """Whether such a failure rolls the update back."""
     is_first_start: bool = False
-    """Whether it is a database that has never listened (`state/services/evidence.py`)."""
+    """Whether it is a database that has never listened (`state/services/starts/evidence.py`)."""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 
 from ..rules import Rules
-from ..services import standbys
 from ..specs.directories import is_directory
 from ..specs.volumes import Volume
+from ..standbys import standbys
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.volume_places import forget_copy, tasks_with, tell_engines
 from ..values.changes import Change

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from ..rules import Rules
-from ..services import standbys
 from ..specs.directories import is_directory
 from ..specs.volumes import Volume
+from ..standbys import standbys
 from ..tables.volume_backups import BackupJob, BackupRecord, restoring
 from ..tables.volume_moves import Leftover
 from ..tables.volume_places import places_changed, tasks_with

@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from raftyard.actors.leader.answers.state_copies import BackupCopies
+from raftyard.actors.leader.answers.previews.state_copies import BackupCopies
 
 
 class CopiedNode:

@@ -4,7 +4,7 @@ import msgspec
 from control_loop import ControlLoop
 from scheduling_plans import plan
 
-from raftyard.actors.leader.answers.previews import plan_view
+from raftyard.actors.leader.answers.previews.plans import plan_view
 from raftyard.actors.leader.answers.questions import answer_question
 from raftyard.actors.messages import Question
 from raftyard.actors.parsing.specs import merge, read_spec

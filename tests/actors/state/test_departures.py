@@ -8,7 +8,7 @@ from released_stack import ReleasedStack
 
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.state.machine import ClusterState
-from raftyard.actors.state.specs.exclusive_resources import NamedSpec, list_conflicts
+from raftyard.actors.state.releases.exclusive_resources import NamedSpec, list_conflicts
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.departures import Leaver
 

@@ -14,7 +14,7 @@ from raftyard.actors.errors import (
     UnknownNode,
     UnknownService,
 )
-from raftyard.actors.leader.answers import state_copies as copies
+from raftyard.actors.leader.answers.previews import state_copies as copies
 from raftyard.actors.requests import (
     ChangeService,
     CopyState,

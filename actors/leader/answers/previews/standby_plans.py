@@ -7,11 +7,11 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from ...scheduling.preview.effects import Planned, ServicePlanned
-from ...scheduling.preview.plan_requests import DrainPlanRequest, LossPlanRequest, PlanRequest
-from ...scheduling.preview.survival import Survival
-from ...standbys.sentences import after_drain, after_loss
-from ...standbys.view import Condition
+from ....scheduling.preview.effects import Planned, ServicePlanned
+from ....scheduling.preview.plan_requests import DrainPlanRequest, LossPlanRequest, PlanRequest
+from ....scheduling.preview.survival import Survival
+from ....standbys.sentences import after_drain, after_loss
+from ....standbys.view import Condition
 
 
 def plan_with_standbys(planned: Planned, request: PlanRequest, databases: Mapping[str, Condition]) -> Planned:

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ..specs.database_files import find_database_files
-from ..specs.service import ServiceSpec
-from ..values.replacements import Replacement
+from ..database_files import find_database_files
+from ..replacements import Replacement
+from ..service import ServiceSpec
 
 
 def stop_database_first(derived: Replacement, spec: ServiceSpec) -> Replacement:

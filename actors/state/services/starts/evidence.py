@@ -12,14 +12,14 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ..rules import Rules
-from ..specs.domains import domain_ports
-from ..specs.service import RestartPolicy, ServiceSpec, runtime_of, wanted_runtime
-from ..specs.volumes import volumes_of
-from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service
-from ..values.commands import Listener
-from ..values.records import ServiceRecord
+from ...rules import Rules
+from ...specs.domains import domain_ports
+from ...specs.service import RestartPolicy, ServiceSpec, runtime_of, wanted_runtime
+from ...specs.volumes import volumes_of
+from ...tables.cluster_tables import ClusterTables
+from ...tables.services import Service
+from ...values.commands import Listener
+from ...values.records import ServiceRecord
 
 
 def prepare_deployment(tables: ClusterTables, service: Service, spec: ServiceSpec) -> None:

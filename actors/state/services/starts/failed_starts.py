@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ..tables.services import Service
-from ..values.records import Template
+from ...tables.services import Service
+from ...values.records import Template
 
 
 def with_consequences(template: Template, service: Service) -> Template:

@@ -9,6 +9,9 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ..access import owners
+from ..services import commands as service_commands
+from ..services.stopping import stop_replicas
+from ..services.volume_sharing import declare_volumes
 from ..specs.service import ServiceSpec
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.services import Service
@@ -19,10 +22,8 @@ from ..values.changes import Change
 from ..values.major_upgrades import NEXT_PHASE, Edition, Switch, Upgrade, major_version
 from ..values.records import Outcome, Refused
 from ..values.standbys import MEMBERS, Database, Decision, Group, apply
-from . import commands as service_commands, standbys
-from .stopping import stop_replicas
+from . import standbys
 from .upgrade_specs import current_edition, new_edition, successor_spec, with_edition
-from .volume_sharing import declare_volumes
 
 
 def begin_upgrade(tables: ClusterTables, change: Change, command: c.UpgradeDatabase) -> Outcome:

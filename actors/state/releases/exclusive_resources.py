@@ -8,12 +8,12 @@ from ipaddress import ip_network
 from itertools import product
 from typing import Literal, NamedTuple
 
-from .containers import Network, name_in_stack
-from .database_files import find_database_files
-from .directories import overlap
-from .service import ServiceSpec
-from .shared_addresses import are_same_port
-from .volumes import name_of, written_mounts
+from ..specs.containers import Network, name_in_stack
+from ..specs.database_files import find_database_files
+from ..specs.directories import overlap
+from ..specs.service import ServiceSpec
+from ..specs.shared_addresses import are_same_port
+from ..specs.volumes import name_of, written_mounts
 
 Conflict = tuple[Literal["data", "port", "name", "address", "subnet", "device"], str]
 

@@ -12,35 +12,35 @@ from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
-from ...messages import DescribeState, Message, NodeAnswer, PlanRebalance
-from ...problems.dangers import list_call_dangers, list_dangers, list_service_dangers
-from ...scheduling.placement.measured_usage import Measured
-from ...scheduling.preview.local_images import LocalImages
-from ...scheduling.preview.plan_requests import (
+from ....messages import DescribeState, Message, NodeAnswer, PlanRebalance
+from ....problems.dangers import list_call_dangers, list_dangers, list_service_dangers
+from ....scheduling.placement.measured_usage import Measured
+from ....scheduling.preview.local_images import LocalImages
+from ....scheduling.preview.plan_requests import (
     CallPlanRequest,
     LossPlanRequest,
     ServicePlanRequest,
     StackPlanRequest,
     SurvivalPlanRequest,
 )
-from ...state.forks import fork_slices
-from ...state.machine import ClusterState
-from ...state.specs.redaction import spec_view
-from ...state.views import Address
-from ..leading_node import LeadingNode
-from ..loop import ControlLoop
-from .cluster import COPY
-from .copies import pool_conditions
-from .kinds import Value
-from .rebalancing import even_plan_view
-from .replacements import view_replacement
+from ....state.forks import fork_slices
+from ....state.machine import ClusterState
+from ....state.specs.redaction import spec_view
+from ....state.views import Address
+from ...leading_node import LeadingNode
+from ...loop import ControlLoop
+from ..cluster import COPY
+from ..copies import pool_conditions
+from ..kinds import Value
+from ..rebalancing import even_plan_view
+from ..replacements import view_replacement
+from ..standbys import database_conditions
 from .standby_plans import plan_with_standbys, survival_with_standbys
-from .standbys import database_conditions
 from .state_copies import BackupCopies
 
 if TYPE_CHECKING:
-    from ...scheduling.preview.effects import Planned, ServicePlanned
-    from ...scheduling.preview.survival import Survival
+    from ....scheduling.preview.effects import Planned, ServicePlanned
+    from ....scheduling.preview.survival import Survival
 
 MAX_WAITING_PLANS = 8
 """Each plan needs a copy of the state, so plans are computed one after the other."""
@@ -109,9 +109,9 @@ class Previews:
 
     def _compute_plan(self, asked: DescribeState | PlanRebalance) -> Generator[None, None, Value]:
         # Imported on first use, because most servers are never asked for a plan.
-        from ...scheduling.preview.effects import plan_slices
-        from ...scheduling.preview.survival import survival_slices
-        from ...scheduling.rebalancing.cluster_plan import even_slices
+        from ....scheduling.preview.effects import plan_slices
+        from ....scheduling.preview.survival import survival_slices
+        from ....scheduling.rebalancing.cluster_plan import even_slices
 
         leader = self._leader
         if isinstance(asked, PlanRebalance):

@@ -8,6 +8,7 @@ from itertools import count
 from msgspec.structs import replace
 
 from ..access import owners
+from ..services.temporary import spec_beside
 from ..specs.containers import Mount
 from ..specs.directories import contains, normalized
 from ..specs.service import ServiceSpec
@@ -16,7 +17,6 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 from ..tables.versions import pinned_image
 from ..values.major_upgrades import Edition, major_version
-from .temporary import spec_beside
 
 INIT_SCRIPTS = "/docker-entrypoint-initdb.d"
 MOUNT_UNTIL_17, MOUNT_SINCE_18 = "/var/lib/postgresql/data", "/var/lib/postgresql"

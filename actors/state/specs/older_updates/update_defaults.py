@@ -10,8 +10,9 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from ..specs.service import ServiceSpec, UpdatePolicy, has_docker_networks, tidied
-from ..specs.volumes import (
+from ..replacements import CAUTIOUS, Order, Replacement
+from ..service import ServiceSpec, UpdatePolicy, has_docker_networks, tidied
+from ..volumes import (
     Owner,
     has_anonymous_volumes,
     is_exclusive,
@@ -19,7 +20,6 @@ from ..specs.volumes import (
     volumes_of,
     written_mounts,
 )
-from ..values.replacements import CAUTIOUS, Order, Replacement
 
 
 class Updated(Protocol):

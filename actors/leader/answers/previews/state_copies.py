@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Any
 
-from ...messages import Message
-from ...system import Timer
+from ....messages import Message
+from ....system import Timer
 
 if TYPE_CHECKING:
-    from ..leading_node import LeadingNode
+    from ...leading_node import LeadingNode
 
 PART_BYTES = 4 << 20
 KEEP_S = 60.0

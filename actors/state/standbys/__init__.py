@@ -1,0 +1,1 @@
+"""Rules for databases with standbys: their members, elections and major upgrades."""
