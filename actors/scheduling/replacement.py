@@ -39,6 +39,7 @@ def decide_replacement(service: Service) -> Replacement:
         has_canary=has_canary,
         is_reversible=is_reversible,
         runs_once=bool(conflict),
+        hands_over_data=order == "stop-first" and data.outlives_replica,
     )
     if order == "stop-first":
         replacement = replace(replacement, why_stops_first=_explain_order(service, conflict, why_no_canary))

@@ -27,6 +27,8 @@ class Replacement(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     why_not_rolled_back: str = ""
     runs_once: bool = False
     """A replica could not run beside its successor on the same host, whatever the spec said about the order."""
+    hands_over_data: bool = False
+    """A replica stops before its successor opens the same data, so its version must not return to that by itself."""
 
 
 CAUTIOUS = Replacement(

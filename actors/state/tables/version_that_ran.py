@@ -77,12 +77,13 @@ def find_version_that_ran(tables: ClusterTables, service: Service) -> int | None
 
 def _is_data_taken_over(tables: ClusterTables, service: Service, previous: int) -> bool:
     """Check whether the version that has started last keeps the previous one away from the data."""
-    if not service.is_bound_to_data or service.replacement.order == "start-first":
+    if not service.replacement.hands_over_data:
         return False
     if tables.replicas_of(service).of_version(previous).on(tables.nodes.ready):
         return False  # Both use it already.
     # With data for each slot, a paused update leaves every slot with its own version (`plan_execution.py`).
-    has_separate_data = service.replicas > 1 and all(SLOT in name for name in service.volumes)
+    is_per_slot = bool(service.volumes) and all(SLOT in name for name in service.volumes)
+    has_separate_data = service.replicas > 1 and (is_per_slot or service.spec.is_global)
     return not (service.is_paused and has_separate_data)
 
 

@@ -152,3 +152,12 @@ def test_older_rules_let_the_replica_wait_and_an_upgrade_keeps_what_runs():
         if upgrades:
             shop.do(c.PassTime(term=shop.term, clock_ms=shop.state.clock_ms() + 1, rules=c.RULES))
         assert shop.lose_web() == expected
+
+
+def test_the_old_version_does_not_return_to_a_network_volume_that_the_new_one_has_opened():
+    volume = {"type": "volume", "source": "data", "target": "/data", "driver_opts": {"type": "nfs"}}
+    shop = Shop()
+    shop.release("job:1", "web:1", volumes=[volume])
+    shop.release("job:2", "bad:2", volumes=[volume])
+    shop.release("bad:3", "web:3", volumes=[volume])
+    assert shop.lose_web() == []

@@ -49,6 +49,7 @@ def derive_replacement(service: Updated) -> Replacement:
         is_reversible=is_reversible,
         why_stops_first=(why or CAUTIOUS.why_stops_first) if order == "stop-first" else "",
         runs_once=bool(why_runs_once(spec, service.owner)),
+        hands_over_data=order == "stop-first" and _has_data(service),
     )
 
 
@@ -78,8 +79,12 @@ def _is_undone_without_canary(service: Updated) -> bool:
     if not service.like_compose:
         return False
     # An old program may damage what a new one has migrated. Whoever asks for stop-first may have the same reason.
-    has_data = spec.standbys or spec.cluster or written_mounts(spec) or has_anonymous_volumes(spec, service.owner)
-    return not (spec.is_job or has_data or spec.update.order == "stop-first")
+    return not (spec.is_job or _has_data(service) or spec.update.order == "stop-first")
+
+
+def _has_data(service: Updated) -> bool:
+    spec = service.spec
+    return bool(spec.standbys or spec.cluster or written_mounts(spec) or has_anonymous_volumes(spec, service.owner))
 
 
 def why_runs_once(spec: ServiceSpec, owner: Owner) -> str:
