@@ -843,7 +843,7 @@ class RolloutView(TypedDict):
     leaving: NotRequired[dict[str, str]]
     """By service that has left the stack and still exists, or that a failed release has removed: its state."""
     backups: NotRequired[list[ReleaseBackupView]]
-    """Those for which the release waits, or has waited."""
+    """The backups for which the release waits, or has waited."""
     undoing_backups: NotRequired[list[ReleaseBackupView]]
     """After a failure: the backups from before the oldest release since the last one that worked."""
 
@@ -925,7 +925,7 @@ class ReleaseView(TypedDict):
     restores: NotRequired[int]
     """For a rollback: the release to which it has returned, or 0 if that is unknown."""
     backups: NotRequired[list[ReleaseBackupView]]
-    """Those from before it."""
+    """The backups that were made before it."""
 
 
 class ServiceBuild(TypedDict):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 _CODES = re.compile(r"\x1b(?:\[[0-9;:?]{0,64}[A-Za-z]|\(B)")
-"""Those that move the cursor or erase a line have the same form. `tput sgr0` also selects the character set."""
+"""Codes that move the cursor or erase a line have the same form. `tput sgr0` also selects the character set."""
 
 
 def without_colours(text: str) -> str:

@@ -69,7 +69,7 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     accepts_loss: bool = False
     """A restore does not back up the present data."""
     release: int = 0
-    """The one that waits for this backup."""
+    """The release that waits for this backup."""
     kept_snapshots: tuple[str, ...] = ()
     """The backups that belong to listed releases, and are never deleted."""
     redis: tuple[RedisServer, ...] = ()

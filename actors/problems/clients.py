@@ -63,7 +63,7 @@ def client_problems(engines: Sequence[ClientFacts]) -> list[ProblemView]:
             ports.setdefault(one["service"], {}).setdefault(one["port"], []).append((engine["kind"], one))
     found = [closed for service, own in ports.items() if (closed := _closed_port(service, own)) is not None]
     explained = {one["service"] for one in found if one["severity"] == "error"}
-    found += [one for one in _failing(engines) if one["service"] not in explained]
+    found += [failure for failure in _failing(engines) if failure["service"] not in explained]
     return [*found, *find_failing_replicas([report for engine in engines for report in engine.get("paths", ())])]
 
 

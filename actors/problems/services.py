@@ -489,7 +489,7 @@ def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
                 refusals[record.name] = refusal
     joint = with_joint_setting(refusals)
     problems = [one | {"reason": joint[one["service"]].advice} if one["service"] in joint else one for one in problems]
-    crashing = [one["service"] for one in problems if one["kind"] == "crashing"]
+    crashing = [found["service"] for found in problems if found["kind"] == "crashing"]
     return [*problems, *list_kills(state, now_ms, crashing), *_list_hanging_runs(state, now_ms)]
 
 

@@ -92,7 +92,9 @@ class Writer:
             self._append(stored)
             self.has_gap = False
         except OSError:
-            self.has_gap, self._path = True, self._path if os.path.exists(self._path) else ""
+            self.has_gap = True
+            if not os.path.exists(self._path):
+                self._path = ""
         for (owner, minute), numbers in counts.items():
             with suppress(OSError):
                 self._add_counts(owner.decode(), minute * 60, numbers)

@@ -37,7 +37,7 @@ def describe_candidate(candidate: Candidate) -> str:
     if not obstacles:
         handover = "; its clients move once its successor is ready" if candidate.has_heirs else ""
         return f"keeps running until the release has worked{handover}"
-    unless = ", unless its data has been opened" if any(one.resource == "data" for one in obstacles) else ""
+    unless = ", unless its data has been opened" if any(need.resource == "data" for need in obstacles) else ""
     if not all(obstacle.is_new for obstacle in obstacles):
         return f"stops first, because {_describe_obstacle(obstacles[0])}; it returns if that is rolled back{unless}"
     return f"stops first, because {_describe_obstacle(obstacles[0])}; it returns if the release fails{unless}"

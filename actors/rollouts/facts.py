@@ -52,7 +52,7 @@ class DepartureFacts(TypedDict):
     """The time since the last deployment."""
     opened_by: str
     successors: list[str]
-    """Those for which it was stopped."""
+    """The services for which it was stopped."""
     displaced: dict[str, str]
     is_job: NotRequired[bool]
     """A job only stays until its run has ended."""
@@ -121,7 +121,7 @@ class RolloutFacts(TypedDict):
     release: NotRequired[RolloutRelease]
     """The release that the change has made. Only one of its services has it."""
     departures: NotRequired[list[DepartureFacts]]
-    """Those of its stack. Only one of its services has them."""
+    """The departures from its stack. Only one of its services has them."""
     removed: NotRequired[list[str]]
     """With `release`: the services that it has omitted, and that are gone."""
     has_unopened_port: NotRequired[bool]

@@ -79,7 +79,7 @@ class Rollout:
         # A release can get any other service killed.
         age_s = max([now_s - self._began_s, *[facts["age_s"] for facts in services.values() if facts is not None]])
         kills = [one for one in problems if one["kind"] in ("out-of-memory", "memory-kills") and one not in warnings]
-        warnings += [one for one in kills if one.get("age_s", 0.0) <= age_s]
+        warnings += [kill for kill in kills if kill.get("age_s", 0.0) <= age_s]
         view = _sum_up(verdicts, [*warnings, *_warn_of_older_errors(services, warnings)])
         for facts in services.values():
             if facts is not None and "release" in facts:

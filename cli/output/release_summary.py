@@ -55,7 +55,7 @@ def describe_failure(stack: str, rollout: RolloutView, logs_command: str) -> Ite
     for problem in rollout["problems"]:
         if problem["kind"] in ("out-of-memory", "memory-kills") and problem["service"] not in failed:
             yield f"{problem['sentence']} {problem['reason']}"
-    outcomes = {one["name"]: one["outcome"] for one in rollout["services"] if "outcome" in one}
+    outcomes = {service["name"]: service["outcome"] for service in rollout["services"] if "outcome" in service}
     yield from _align_services(stack, outcomes | rollout.get("leaving", {}))
     if any(verdict.get("cause") == "rolled-back" for verdict in rollout["services"]):
         yield "The update was rolled back where it failed. Migrations are not undone."

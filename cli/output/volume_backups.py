@@ -136,7 +136,7 @@ def _restoring(shown: Answer) -> str:
 
 
 def _describe_backup(shown: Answer, id: str) -> str:
-    found: Answer = next((one for one in shown["results"] if one["id"] == id), {})
+    found: Answer = next((backup for backup in shown["results"] if backup["id"] == id), {})
     age = f", which is {span(found['age_s'])} old ({found['time']})" if "age_s" in found else ""
     lacks = f"; it is incomplete, and lacks {some(found['lacks'], 'path')}" if "lacks" in found else ""
     empty = "; it is empty" if found.get("is_empty") else ""

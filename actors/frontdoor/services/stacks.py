@@ -198,7 +198,7 @@ class Stacks(Part):
 
         def choose_leavers(dangers: Dangers) -> Promise[tuple[Leaver, ...]] | tuple[Leaver, ...]:
             # Most releases remove nothing, and need no further question.
-            may_remove = asked.error is not None or any(one["kind"] in ("service-removed", "more") for one in dangers)
+            may_remove = asked.error is not None or any(risk["kind"] in ("service-removed", "more") for risk in dangers)
             return self._departures.choose_leavers(deployment) if may_remove else ()
 
         def send(leavers: tuple[Leaver, ...]) -> Promise[StackDetail]:

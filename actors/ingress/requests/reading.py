@@ -41,7 +41,8 @@ def read_page(folder: Path | None, asked: ReadRequests) -> RequestPage:
     files = [] if folder is None else sorted(folder.glob(f"[0-9]*{LINES}"))
     if not files:
         return page
-    after_us, until_us = asked.since_ns // 1000, _NO_END if asked.until_ns is None else asked.until_ns // 1000
+    after_us = asked.since_ns // 1000
+    until_us = _NO_END if asked.until_ns is None else asked.until_ns // 1000
     if asked.tail < ALL_LINES and (before_tail_us := _find_tail(files, asked, after_us, until_us)):
         after_us, page["has_earlier"] = before_tail_us, True
         page["since_ns"] = page["read_ns"] = after_us * 1000

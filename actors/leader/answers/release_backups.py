@@ -27,7 +27,7 @@ def describe_rollback_backups(source: Source, rollback: Rollback) -> list[Releas
     if not command.stack and source.state.service(command.service) is None:
         return []
     timeline = source.state.read_releases(command.stack, "" if command.stack else command.service)
-    services = [*timeline.versions] if command.is_whole_stack else [one.name for one in command.services]
+    services = [*timeline.versions] if command.is_whole_stack else [spec.name for spec in command.services]
     return _describe_undoing(source, list_undone_releases(timeline, command.release, services))
 
 

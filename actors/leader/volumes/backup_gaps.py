@@ -63,7 +63,7 @@ def _find_forgotten_databases(
     state: ClusterState, backed_up: tuple[BackedUp, ...], reported: set[str]
 ) -> Iterator[ProblemView]:
     """Other volumes of the stack have backups. A Redis without a volume is a cache."""
-    owners = {one.service: one.volume for one in reversed(backed_up)}
+    owners = {backup.service: backup.volume for backup in reversed(backed_up)}
     services = state.service_table()
     volumes = {service.stack: owners[service.name] for service in services.backed_up() if service.name in owners}
     for stack, volume in volumes.items():

@@ -46,7 +46,8 @@ def backups_view(
         "next_backup": None if state.is_trial() else _next(one, record),
         "results": _snapshots(record, one.settings.time_zone, wall_ms),
     }
-    held, releases = state.list_kept_snapshots(volume), {one.id: one.release for one in record.snapshots or ()}
+    held = state.list_kept_snapshots(volume)
+    releases = {snapshot.id: snapshot.release for snapshot in record.snapshots or ()}
     for result in view["results"]:
         if result["id"] in held:
             result["release"] = releases[result["id"]]

@@ -317,14 +317,14 @@ def _job(state: ClusterState, record: BackupRecord, job: BackupJob, one: BackedU
 
 def _end_of(status: VolumeJobStatus, wall_ms: int, rules: int) -> EndBackupJob:
     if rules < Rules.BACKUPS_ARE_USABLE and status.snapshots:
-        status = replace(status, snapshots=tuple([replace(one, is_unsaved=False) for one in status.snapshots]))
+        status = replace(status, snapshots=tuple([replace(backup, is_unsaved=False) for backup in status.snapshots]))
     end = EndBackupJob(volume=status.volume, id=status.id, now_ms=wall_ms, problem=status.problem)
     if rules >= Rules.BACKUPS_KNOW_THEIR_GAPS:
         end = replace(end, empty=status.empty, cleanup_problem=status.cleanup_problem)
     elif status.snapshots:
         status = replace(status, snapshots=tuple([replace(one, lacks=()) for one in status.snapshots]))
     if status.snapshots and rules < Rules.RELEASES_WAIT_FOR_BACKUPS:
-        status = replace(status, snapshots=tuple([replace(one, release=0) for one in status.snapshots]))
+        status = replace(status, snapshots=tuple([replace(backup, release=0) for backup in status.snapshots]))
     if rules >= NEWER["Snapshot.history"]:
         return replace(end, snapshots=status.snapshots, unlisted=status.unlisted, ssh_key=status.ssh_key)
     return replace(end, snapshots=status.snapshots and tuple([replace(one, history="") for one in status.snapshots]))

@@ -22,7 +22,7 @@ def decide_step(state: ClusterState, subject: Subject, wait: BackupWait, now_ms:
         until_ms = min(until_ms, wait.until_ms)  # A later deployment can only shorten the time.
     is_late = now_ms >= until_ms
     is_patient = until_ms - now_ms > wait.within_s * 1_000 * (1 - SETTLING_SHARE)
-    endangered = {one.volume: one for one in state.list_endangered(subject, wait)}
+    endangered = {backed.volume: backed for backed in state.list_endangered(subject, wait)}
     known = {backup.volume: backup for backup in wait.backups}
     backups = dict(known)
     for volume in endangered:

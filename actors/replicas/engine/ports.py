@@ -80,7 +80,7 @@ class EnginePorts:
         # Nothing is known until the first cluster has reported which of its nodes run here.
         is_complete = bool(self._table.here) and not unknown
         assigned = self._table.newest_assignments().values()
-        withheld = tuple([(one.cluster, *port) for one in assigned for port in one.withheld_ports])
+        withheld = tuple([(node.cluster, *port) for node in assigned for port in node.withheld_ports])
         ref = self._serving.tell(ports, ranks, is_complete, withheld)
         if ref is not None:
             message = ServePorts(

@@ -83,7 +83,7 @@ def _make_room(repository: Repository, *, is_full: bool, spares_recent: bool) ->
 def _list_expired(repository: Repository, listing: output.Listing, *, spares_recent: bool = True) -> list[str]:
     backups = [one.as_backup() for one in listing.backups]
     task = repository.task
-    kept = {one.id for one in retention.kept_with_releases(backups, task.settings.keep, task.kept_snapshots)}
+    kept = {backup.id for backup in retention.kept_with_releases(backups, task.settings.keep, task.kept_snapshots)}
     if spares_recent:
         kept |= {one.id for one in retention.select_recent(backups, task.settings.keep, time.time_ns() // 1_000_000)}
     # A snapshot that voids another one comes later than it, so it is never deleted earlier.

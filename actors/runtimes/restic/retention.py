@@ -41,12 +41,12 @@ def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
 
 
 def kept_with_releases(snapshots: Sequence[Snapshot], keep: Keep, held: Collection[str]) -> tuple[Snapshot, ...]:
-    """The same, where backups before releases displace no others. Those that listed releases have `held` stay. The rest
-    stay while `keep` would choose them among all, as a new cluster lists no releases, and may have no newer backup."""
-    ordinary = [one for one in snapshots if not one.release]
-    staying = {*held, *[one.id for one in kept(ordinary, keep)]}
-    staying |= {one.id for one in kept(snapshots, keep) if one.release}
-    return tuple([one for one in snapshots if one.id in staying])
+    """Apply `keep` so that backups before releases displace no others. They stay while a listed release has `held`
+    them, or while `keep` would choose them among all: a new cluster lists no releases, and may have no newer backup."""
+    ordinary = [snapshot for snapshot in snapshots if not snapshot.release]
+    staying = {*held, *[snapshot.id for snapshot in kept(ordinary, keep)]}
+    staying |= {snapshot.id for snapshot in kept(snapshots, keep) if snapshot.release}
+    return tuple([snapshot for snapshot in snapshots if snapshot.id in staying])
 
 
 def _select_ids(backups: Sequence[Snapshot], keep: Keep) -> set[str]:

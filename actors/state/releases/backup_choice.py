@@ -23,7 +23,7 @@ DEFAULT_WITHIN_S = 60.0
 def list_endangered(tables: ClusterTables, subject: Subject, wait: BackupWait) -> list[BackedUp]:
     """List the volumes with backups that the waiting services may change in a new way."""
     history = tables.releases.histories[subject]
-    candidates = [one for one in backed_up(tables.services) if _belongs_to(tables, subject, one)]
+    candidates = [backed for backed in backed_up(tables.services) if _belongs_to(tables, subject, backed)]
     endangered: list[BackedUp] = []
     for name in wait.services:
         service = tables.services.find(name)
@@ -39,7 +39,7 @@ def list_endangered(tables: ClusterTables, subject: Subject, wait: BackupWait) -
 
 def _select_reached(tables: ClusterTables, service: Service, candidates: list[BackedUp]) -> list[BackedUp]:
     names = tuple([name for other in list_with_dependencies(tables.services, service) for name in other.volumes])
-    return [one for one in candidates if is_among(one.volume, names)]
+    return [backed for backed in candidates if is_among(backed.volume, names)]
 
 
 def _has_new_program(tables: ClusterTables, history: ReleaseHistory, service: Service) -> bool:

@@ -112,10 +112,11 @@ def _list_obstacles(timeline: Timeline, service: Service, specs: Mapping[str, Se
     known = service.departure.obstacles if service.departure else ()
     obstacles = []
     for name, spec in specs.items():
-        member, earlier = timeline.services.get(name), [one for one in known if one.successor == name]
+        member = timeline.services.get(name)
+        earlier = [obstacle for obstacle in known if obstacle.successor == name]
         shared = [] if member is None else list_conflicts(stack, leaver, NamedSpec(name, member.spec))
-        contested = [(one.resource, one.name) for one in earlier]
-        is_new = member is None or any(one.is_new for one in earlier)
+        contested = [(obstacle.resource, obstacle.name) for obstacle in earlier]
+        is_new = member is None or any(obstacle.is_new for obstacle in earlier)
         for resource, what in list_conflicts(stack, leaver, NamedSpec(name, spec)):
             if (resource, what) in contested or (resource, what) not in shared:
                 obstacles.append(Obstacle(successor=name, resource=resource, name=what, is_new=is_new))

@@ -23,7 +23,7 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     settings: Domain | None = None
     """None for a plain domain."""
     stack: str = ""
-    """That of the service, whose token may read its requests."""
+    """The stack of the service, whose token may read its requests."""
 
 
 class PortClaim(msgspec.Struct, frozen=True, kw_only=True, gc=False):

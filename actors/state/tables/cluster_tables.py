@@ -259,7 +259,7 @@ class ClusterTables:
         return version if volume_places.volumes_at(service, version) == placed.volumes else None
 
     def _version_to_start(self, service: Service) -> int | None:
-        """The same for jobs, for updates that proceed, and under older rules."""
+        """Choose the template for jobs, for updates that proceed, and under older rules."""
         # Replicas are placed by the needs of the current version, so these must be the same.
         previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
         if previous is not None and not is_unproven(service, previous[0]) and needs_of(previous[1]) == service.needs:

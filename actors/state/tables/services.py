@@ -624,7 +624,7 @@ class ServiceTable:
         if not self._departing:
             return ()
         stacks = [service.stack for service in self.departing()]
-        return list_withheld_ports([_as_claimant(one) for one in self.publishing() if one.stack in stacks])
+        return list_withheld_ports([_as_claimant(service) for service in self.publishing() if service.stack in stacks])
 
     def of_stack(self, stack: str) -> tuple[Service, ...]:
         """The services of a stack, in the order of creation."""

@@ -30,7 +30,7 @@ class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_cancelled: bool = False
     accepts_loss: bool = False
     release: int = 0
-    """The one that waits for this backup."""
+    """The release that waits for this backup."""
 
 
 class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

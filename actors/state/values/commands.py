@@ -878,7 +878,7 @@ class StartBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     node: str = ""
     handled_ms: int = 0
     release: int = 0
-    """The one that waits for this backup."""
+    """The release that waits for this backup."""
     skips_before: bool = False
     """No replica runs, so the data is at rest, and `before` could not run."""
 

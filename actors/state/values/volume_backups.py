@@ -28,7 +28,7 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     history: str = ""
     lacks: tuple[str, ...] = ()
     release: int = 0
-    """The one before which it was made."""
+    """The release before which it was made."""
     is_unsaved: bool = False
     """A Redis could not be made to save first, so its latest keys may be missing."""
 

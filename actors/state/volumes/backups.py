@@ -116,7 +116,7 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
 
 
 def _describe_result(job: BackupJob, command: EndBackupJob) -> ReleaseBackup:
-    made = [one for one in command.snapshots or () if one.release == job.release]
+    made = [snapshot for snapshot in command.snapshots or () if snapshot.release == job.release]
     if command.problem or not made:
         problem = command.problem or "the repository does not list it"
         return ReleaseBackup(volume=command.volume, state="failed", time_ms=command.now_ms, problem=problem)

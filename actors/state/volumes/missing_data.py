@@ -30,7 +30,7 @@ from .backed_up import BackedUp, backed_up
 def review(tables: ClusterTables, change: Change) -> None:
     """Follow what a command has changed about volumes, their settings and their backups."""
     volumes = tables.volumes
-    names = [one.volume for one in _protected(tables)] if tables.nodes.has_real else []
+    names = [backed.volume for backed in _protected(tables)] if tables.nodes.has_real else []
     if not names and not volumes.without_data:
         return
     for name in names:
@@ -48,7 +48,7 @@ def review(tables: ClusterTables, change: Change) -> None:
 
 def find_waiting(tables: ClusterTables) -> tuple[str, ...]:
     """The volumes whose replicas must not start."""
-    return tuple([one.volume for one in _protected(tables) if _waits(tables, one)])
+    return tuple([backed.volume for backed in _protected(tables) if _waits(tables, backed)])
 
 
 def _protected(tables: ClusterTables) -> tuple[BackedUp, ...]:

@@ -118,7 +118,8 @@ def logs(
         return
     _print_logs(logs, printer, summary, is_json=is_json)
     if not (is_json or summary.replicas):
-        missing, given = "earlier replica" if previous else "replica", ", ".join(selection.names) or "the stack"
+        missing = "earlier replica" if previous else "replica"
+        given = ", ".join(selection.names) or "the stack"
         echo_wrapped(f"raftyard: no {missing} of {given} has any output; simulated ones never do", err=True)
 
 
