@@ -29,6 +29,8 @@ _LINE = re.compile(r"^(Fatal: |error: |rclone: |subprocess ssh: )+")
 _NOISE = re.compile(
     r"Is there a repository at|^the `unlock` command|^\s*$|^unlock|signal [\w /]{1,30} received|Permanently add"
 )
+_STACK_TRACE = re.compile(r"^goroutine \d{1,19} .*", re.MULTILINE | re.DOTALL)
+"""It follows the reason of a crash, which a truncated file in the repository can cause."""
 _UNOPENED = "unable to open config file: "
 _ABSENT = re.compile(
     r"stat .{1,4096}: (no such file or directory|not a directory)"  # a directory
@@ -142,6 +144,7 @@ def has_read_everything(result: Result) -> bool:
 
 def reason_of(errors: str, settings: VolumeBackup) -> str:
     """The lines that say what is wrong, without credentials."""
+    errors = _STACK_TRACE.sub("", errors)
     lines = [_LINE.sub("", line).strip() for line in errors.splitlines() if not _NOISE.search(line)]
     text = "; ".join(dict.fromkeys([line for line in lines if line]))
     for secret in (settings.password.strip(), *settings.env.values()):

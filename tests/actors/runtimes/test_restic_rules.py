@@ -129,3 +129,10 @@ def test_an_error_about_the_keys_directory_of_a_repository_is_shown_completely()
     settings = VolumeBackup(volume="data", to="/srv/file", password="correct horse")
     error = "mkdir /srv/file/keys: not a directory"
     assert output.reason_of(f"Fatal: {error}\n", settings) == error
+
+
+def test_a_crash_is_shown_without_its_stack_trace() -> None:
+    settings = VolumeBackup(volume="data", to="/srv", password="correct horse")
+    error = "panic: runtime error: slice bounds out of range [16:5]"
+    trace = "goroutine 1 [running]:\nmain.main()\n\tgithub.com/restic/restic/cmd/restic/main.go:98 +0x32\n"
+    assert output.reason_of(f"{error}\n\n{trace}", settings) == error
