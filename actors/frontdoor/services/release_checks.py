@@ -9,7 +9,7 @@ from ...leader.answers.rollouts import RELEASES, Release
 from ...messages import NOBODY, PORT_PUBLISHER, AskAnswerCounts, LeaderView
 from ...rollouts.request_failures import Sample, advise_on_failures, judge_release, read_sample
 from ...state.rules import Rules
-from ...state.values.commands import FailUpdate, HoldUpdate
+from ...state.values.commands import Command, FailUpdate, HoldUpdate, JudgeHandover
 from ...state.values.records import StateEvent
 from ...system import Promise
 from ..base.part import Part, PartContext
@@ -42,8 +42,9 @@ class ReleaseChecks(Part):
         self._term = 0
 
     def happened(self, event: StateEvent) -> None:
-        """Begin to check when an update begins."""
-        if event.kind == "service-update" and event.data["state"] == "updating":
+        """Begin to check when an update begins, or a deployment that may have renamed a service."""
+        is_update = event.kind == "service-update" and event.data["state"] == "updating"
+        if is_update or event.kind == "stack-set":
             self._may_have_releases = True
             self._schedule_check()
 
@@ -78,10 +79,11 @@ class ReleaseChecks(Part):
         def compare(samples: Samples) -> None:
             for release in releases:
                 new = samples.of_version[release["number"], release["new"]]
-                old = samples.of_version[release["number"], release["old"]]
+                old = samples.of_version[_name_old_version(release)]
                 self._steer_release(release, new, old, is_complete=samples.is_complete)
 
-        versions = [(one["number"], template) for one in releases for template in (one["new"], one["old"])]
+        versions = [(release["number"], release["new"]) for release in releases]
+        versions += map(_name_old_version, releases)
         return self.collect_samples(versions).then(compare)
 
     def collect_samples(self, versions: Sequence[tuple[int, int]]) -> Promise[Samples]:
@@ -111,15 +113,31 @@ class ReleaseChecks(Part):
     def _steer_release(self, release: Release, new: list[Sample], old: list[Sample], *, is_complete: bool) -> None:
         """Fail, hold or release an update. `is_complete`: whether all hosts have sent their samples."""
         judgement = judge_release([sample for sample in new if sample.age_s < release["age_s"]], old)
-        name, template, held_ms = release["service"], release["new"], release["held_until_ms"] - release["now_ms"]
+        held_ms = release["held_until_ms"] - release["now_ms"]
         if judgement.failure:
             advice = advise_on_failures(may_be_warming_up=judgement.may_be_warming_up and not release.get("has_check"))
-            reason = f"{judgement.failure}. {advice}"
-            failure = FailUpdate(name=name, template=template, reason=reason, may_continue=True)
-            self._sender.change(failure, NOBODY)
+            self._sender.change(_make_failure(release, f"{judgement.failure}. {advice}"), NOBODY)
         elif judgement.is_in_doubt:
             if held_ms < RENEW_MS and self._sender.has_rules(Rules.DOUBTS_HOLD_UPDATES):
-                hold = HoldUpdate(name=name, template=template, until_ms=release["now_ms"] + HOLD_MS)
-                self._sender.change(hold, NOBODY)
+                self._sender.change(_make_hold(release, release["now_ms"] + HOLD_MS), NOBODY)
         elif held_ms > 0 and is_complete:
-            self._sender.change(HoldUpdate(name=name, template=template, until_ms=0), NOBODY)
+            self._sender.change(_make_hold(release, 0), NOBODY)
+
+
+def _name_old_version(release: Release) -> tuple[int, int]:
+    _, number = release.get("predecessor", ("", release["number"]))
+    return number, release["old"]
+
+
+def _make_failure(release: Release, reason: str) -> Command:
+    name, template = release["service"], release["new"]
+    if "predecessor" in release:
+        return JudgeHandover(name=release["predecessor"][0], heir=name, template=template, failure=reason)
+    return FailUpdate(name=name, template=template, reason=reason, may_continue=True)
+
+
+def _make_hold(release: Release, until_ms: int) -> Command:
+    name, template = release["service"], release["new"]
+    if "predecessor" in release:
+        return JudgeHandover(name=release["predecessor"][0], heir=name, template=template, held_until_ms=until_ms)
+    return HoldUpdate(name=name, template=template, until_ms=until_ms)

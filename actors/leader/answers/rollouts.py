@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import cache
 from itertools import pairwise
 from typing import NotRequired, TypedDict, cast
@@ -16,10 +16,12 @@ from ...responses import ChangedService, ServiceDetail
 from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
 from ...rollouts.request_failures import is_judged
+from ...state.releases.departures import list_heirs
 from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
+from ...state.tables.services import Service
 from ...state.tables.versions import earlier_specs, previous_template
 from ...state.values import releases
 from ...state.values.records import ServiceRecord
@@ -49,6 +51,8 @@ class Release(TypedDict):
     now_ms: int
     held_until_ms: int
     has_check: NotRequired[bool]
+    predecessor: NotRequired[tuple[str, int]]
+    """If the service has been renamed: the name and number of the leaving service, whose template `old` is."""
 
 
 def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
@@ -252,6 +256,43 @@ def _was_rolled_back(record: ServiceRecord) -> bool:
 
 
 def _list_releases(source: Source, _: Question) -> list[Release]:
+    return [*_list_updates(source), *_list_handovers(source)]
+
+
+def _list_handovers(source: Source) -> Iterator[Release]:
+    """List the new services that get the clients of a leaving one, until their release has worked or failed."""
+    state, table = source.state, source.state.service_table()
+    for leaver in table.departing():
+        departure = leaver.departure
+        assert departure is not None
+        heirs = [heir for heir in list_heirs(table, leaver) if _is_judged_as_heir(heir)]
+        if not heirs or leaver.has_made_way or state.judge_departure(leaver, source.now_ms) == "failed":
+            continue
+        for heir in heirs:
+            yield {
+                "service": heir.name,
+                "number": heir.data_number,
+                "new": heir.template,
+                "old": leaver.template,
+                "age_s": (source.now_ms - departure.since_ms) / 1_000,
+                "now_ms": source.now_ms,
+                "held_until_ms": departure.held_until_ms,
+                "has_check": _has_health_check(heir.spec),
+                "predecessor": (leaver.name, leaver.data_number),
+            }
+
+
+def _is_judged_as_heir(service: Service) -> bool:
+    """A service whose previous version was running is judged by its update instead, and can be rolled back."""
+    has_way_back = service.update is not None and service.update.previous_ran
+    return not has_way_back and is_judged(service.spec.update.max_failure_ratio)
+
+
+def _has_health_check(spec: ServiceSpec) -> bool:
+    return spec.healthcheck is not None and not spec.healthcheck.disable
+
+
+def _list_updates(source: Source) -> list[Release]:
     """List the updates whose answers to clients can be compared with those of a version that was running."""
     return [
         {
@@ -262,7 +303,7 @@ def _list_releases(source: Source, _: Question) -> list[Release]:
             "age_s": 0.0 if update.monitors_again else (source.now_ms - update.started_ms) / 1_000,
             "now_ms": source.now_ms,
             "held_until_ms": update.held_until_ms,
-            "has_check": service.spec.healthcheck is not None and not service.spec.healthcheck.disable,
+            "has_check": _has_health_check(service.spec),
         }
         for service in source.state.service_table().unsettled()
         if (update := service.update) is not None and service.previous is not None

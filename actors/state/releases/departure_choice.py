@@ -171,6 +171,8 @@ def judge_departure(tables: ClusterTables, service: Service, now_ms: int) -> Jud
     changed = [name for release in timeline.releases if release.number >= departure.release for name in release.changes]
     # A job that is finishing may need the other services that are leaving.
     judgements: list[Judgement] = ["pending" if list_leaving_jobs(tables, service.stack) else "worked"]
+    if now_ms < departure.held_until_ms:
+        judgements.append("monitoring")
     for member in timeline.services.values():
         if member.name in changed:
             judgements.append(_judge_member(timeline, member, departure, now_ms))

@@ -39,6 +39,23 @@ def advance_departure(tables: ClusterTables, change: Change, command: c.AdvanceD
     return Outcome(services=True)
 
 
+def judge_handover(tables: ClusterTables, change: Change, command: c.JudgeHandover) -> Outcome:
+    """Keep a renamed service for longer, or give it its clients back, because of what its successor answers."""
+    service, heir = tables.services.find(command.name), tables.services.find(command.heir)
+    if service is None or service.departure is None or service.departure.phase != "handed-over":
+        return Outcome(duplicate=True)
+    if heir is None or heir.template != command.template:
+        return Outcome(duplicate=True)
+    if not command.failure:
+        service.departure = replace(service.departure, held_until_ms=command.held_until_ms)
+        return Outcome(services=True)
+    returned = replace(service.departure, phase="returned", displaced={heir.name: command.failure})
+    store_departure(tables, change, service, returned)
+    record_outcome(tables, heir)
+    stop_replicas(tables, change, heir)
+    return Outcome(services=True)
+
+
 def find_last_decision(tables: ClusterTables, leaver: Service) -> int:
     """Return the last log entry that has changed the stack of a leaving service, or deployed it without that."""
     assert leaver.departure is not None
@@ -71,4 +88,4 @@ def _remove_leaver(tables: ClusterTables, change: Change, service: Service, depa
     return outcome
 
 
-HANDLERS: Handlers = {c.AdvanceDeparture: advance_departure}
+HANDLERS: Handlers = {c.AdvanceDeparture: advance_departure, c.JudgeHandover: judge_handover}

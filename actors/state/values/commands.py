@@ -87,6 +87,7 @@ NEWER: dict[str, int] = {
     "FailUpdate.node": int(Rules.HOST_FAULTS_ARE_EXCUSED),
     "HoldUpdate": int(Rules.DOUBTS_HOLD_UPDATES),
     **dict.fromkeys(("RecordReplacements", "Replacement"), int(Rules.REPLACEMENTS_ARE_RECORDED)),
+    **dict.fromkeys(("JudgeHandover", "Departure.held_until_ms"), int(Rules.REMOVALS_AWAIT_THE_RELEASE)),
     "ExecuteCall.until": 7,
     "ClaimAddresses": 8,
     "ReleaseAddresses": 8,
@@ -545,6 +546,17 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     @property
     def is_whole_stack(self) -> bool:
         return not self.service
+
+
+class JudgeHandover(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="judge-handover"):
+    """What visitors get from this template of the `heir` of a leaving service. With a `failure`, the leaving service
+    gets them back. Otherwise, it stays at least until this time on the cluster clock."""
+
+    name: str
+    heir: str
+    template: int
+    failure: str = ""
+    held_until_ms: int = 0
 
 
 class AdvanceDeparture(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="advance-departure"):
@@ -1205,6 +1217,7 @@ Command = (
     | RollBackStack
     | RestoreRelease
     | AdvanceDeparture
+    | JudgeHandover
     | PassTime
     | RemoveNode
     | MoveNodes

@@ -179,8 +179,8 @@ class ReleasedShop:
 
 
 def _of_web(by_port: dict[Any, Any]) -> dict[Any, Any]:
-    """Leave out the ports of other services, which get no visitors."""
-    return {port: value for port, value in by_port.items() if port[1] == "shop_web"}
+    """Leave out the ports of other services, which get no visitors. `app` is `web` after a rename."""
+    return {port: value for port, value in by_port.items() if port[1] in ("shop_web", "shop_app")}
 
 
 @contextmanager

@@ -129,3 +129,21 @@ def test_a_domain_is_served_while_its_container_port_changes(hosts):
         check_served_until(3)
         shop.begin_rollback("web")
         check_served_until(1)
+
+
+@pytest.mark.parametrize("flaw", ["", "errors"])
+def test_a_renamed_service_gets_its_visitors_back_if_its_successor_fails_them(flaw):
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        release_web(shop, 1)
+        shop.wait(2)
+        app = shop.services(2, flaw)["web"] | {"depends_on": {}}
+        verdict = shop.follow(shop.deploy({"app": app}))
+        shop.wait(15)
+        assert verdict["services"][0].get("cause") == ("displaced" if flaw else None)
+        assert (shop.running("web"), shop.visit()) == (({1}, {1}) if flaw else (set(), {2}))
+
+        repaired = shop.services(3)["web"] | {"depends_on": {}}
+        assert shop.follow(shop.deploy({"app": repaired}))["state"] == "succeeded"
+        shop.wait(2)
+        assert (shop.running("web"), shop.visit()) == (set(), {3})
