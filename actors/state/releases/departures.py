@@ -23,6 +23,8 @@ def advance_departure(tables: ClusterTables, change: Change, command: c.AdvanceD
     service, departure = tables.services.find(command.name), command.departure
     if service is None or service.departure is None or command.chosen_at != find_last_decision(tables, service):
         return Outcome(duplicate=True)
+    if service.departure.phase == "returned":
+        return Outcome(duplicate=True)  # A `JudgeHandover` has come first. Only the next deployment changes that.
     if departure is None:
         return _remove_leaver(tables, change, service, service.departure)
     had_made_way = service.has_made_way
