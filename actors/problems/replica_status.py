@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..causes.excerpts import find_error_line
+from ..causes.kinds import CheckFailed
 from ..causes.memory import read_kill
-from ..causes.stored import describe, read_unhealthy
+from ..causes.stored import decode, describe, read_unhealthy
 from ..responses import ReplicaEnd, ReplicaView
 from .words import short_span
 
@@ -54,9 +55,16 @@ def _describe_live(row: ReplicaView, seen: Mapping[str, Any]) -> None:
     else:
         row["status"] = f"up {age} (healthy)" if health == "healthy" else f"up {age}"
     if row["state"] != "running" and "health_problem" in seen:
-        row.setdefault("reason", describe(seen["health_problem"]))
+        row.setdefault("reason", _describe_check(seen["health_problem"]))
     elif end is not None and end["age_s"] < RECENT_S:
         row.setdefault("reason", ": ".join(filter(None, (_describe_end(end), _find_cause(end)))))
+
+
+def _describe_check(problem: str) -> str:
+    """Describe a failed health check in one line. Its output may be a traceback, or begin with a progress meter."""
+    if (failed := decode(problem, CheckFailed)) is None or "\n" not in failed.output:
+        return describe(problem)
+    return str(CheckFailed(code=failed.code, output=find_error_line(failed.output.splitlines())))
 
 
 def _describe_end(end: ReplicaEnd) -> str:
@@ -75,7 +83,9 @@ def _find_cause(end: ReplicaEnd) -> str:
     """Select the line that says more than the status. A reason has the event, and then an excerpt."""
     if (kill := read_kill(end["reason"])) is not None:
         return str(kill)
+    if problem := read_unhealthy(end["reason"]):
+        return _describe_check(problem).partition("\n")[0]
     event, _, output = end["reason"].strip().partition("\n")
     if end["exit_code"] is None or end["state"] == "cannot-start":
-        return read_unhealthy(event) or event
+        return event
     return find_error_line(output.split("\n"))

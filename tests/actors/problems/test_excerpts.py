@@ -1,9 +1,14 @@
 """A failure quotes the error, whatever its runtime prints afterwards."""
 
+from typing import Any
+
 import pytest
 
 from raftyard.actors.causes.excerpts import MAX_LINES, find_error_line, select_excerpt
+from raftyard.actors.causes.stored import write_unhealthy
+from raftyard.actors.problems.replica_status import with_status
 from raftyard.actors.problems.services import ServiceFacts, problem_of
+from raftyard.actors.runtimes import reasons
 from raftyard.actors.state.specs.secrets_in_text import hidden_message
 from raftyard.actors.state.tables.exit_history import Exit
 
@@ -58,6 +63,23 @@ def test_a_container_that_looks_for_its_database_on_localhost_is_told_so(address
     exit = Exit(task=1, slot=1, code=1, reason=f"exit code 1\nError: connect ECONNREFUSED {address}:5432")
     found = problem_of(ServiceFacts(name="web", replicas=1, given_up=1, exit=exit, has_own_network=has_own_network))
     assert ("localhost is the container itself" in found["reason"]) == (has_own_network and address != "db")
+
+
+@pytest.mark.parametrize(
+    ("before", "error"),
+    [
+        ("", "not ready"),
+        (PYTHON_STACK, "urllib.error.HTTPError: HTTP Error 404: Not Found"),
+        ("  % Total    % Received\n\r  0     0\r  0   207\n", "curl: (22) The requested URL returned error: 404"),
+    ],
+)
+def test_a_replica_s_row_has_the_error_of_its_health_check_in_one_line(before: str, error: str) -> None:
+    problem = reasons.problem_of(1, f"{before}{error}\n".encode())
+    starting: Any = {"state": "starting", "age_s": 5.0}
+    end = {"state": "unhealthy", "age_s": 1.0, "count": 1, "exit_code": None, "reason": write_unhealthy(problem)}
+    ended: Any = {"state": "unhealthy", "age_s": 1.0, "last_end": end}
+    assert with_status(starting, {"health_problem": problem})["reason"] == f"the check ended with 1: {error}"
+    assert with_status(ended, {})["reason"] == f"the check ended with 1: {error}"
 
 
 def test_a_sentence_about_a_setting_is_no_credential() -> None:
