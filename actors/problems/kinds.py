@@ -227,8 +227,7 @@ KINDS: Mapping[str, Kind] = {
     "first-start-failed": Kind(
         severity="error",
         sentence="The database {service} ended{exit} during its first start.",
-        reason="If it was importing data into a new volume, any later start serves an incomplete import. In that case, "
-        "fix the cause and remove that volume before you deploy again.{more}",
+        reason="{reason}{more}",
         command=LOGS,
     ),
     "crashing": Kind(

@@ -123,6 +123,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     image_problem: str = ""
     """Why a deployment has not found out whether there is a newer image."""
     has_failed_first_start: bool = False
+    predecessor: str = ""
+    """After a failed first start: the leaving service whose data it has taken over."""
 
 
 Found = ProblemView | None
@@ -140,7 +142,14 @@ def _first_start(service: ServiceFacts) -> Found:
         return None
     how = "" if service.exit is None else f" with {_how(service.exit)}"
     more = " It has been restarted since. To accept its data, deploy it again." if service.running else ""
-    return problem("first-start-failed", service=service.name, exit=how, more=more) | _output(service.exit)
+    advice = (
+        "If it was importing data into a new volume, any later start serves an incomplete import. In that case, fix "
+        "the cause and remove that volume before you deploy again. Keep any volume that had data before."
+    )
+    if service.predecessor:
+        advice, more = f"It uses the data of {service.predecessor}, so keep its volume.", ""
+    found = problem("first-start-failed", service=service.name, exit=how, reason=advice, more=more)
+    return found | _output(service.exit)
 
 
 def _update(service: ServiceFacts) -> Found:
@@ -509,6 +518,15 @@ def still_simulated(services: Iterable[ServiceRecord]) -> Iterator[ProblemView]:
         yield problem("still-simulated", services=f"{some(names, 'service')} {are} still", them=them, names=names)
 
 
+def _find_predecessor(state: ClusterState, name: str) -> str:
+    """Return the leaving service that has stopped so that this one gets its data."""
+    for record in state.services():
+        obstacles = record.departure.obstacles if record.departure else ()
+        if any(one.successor == name and one.resource == "data" for one in obstacles):
+            return record.name
+    return ""
+
+
 def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains: bool) -> ServiceFacts:
     """The facts about a service. Without `explains`, nodes are not examined."""
     name, update, noticed = record.name, record.update, state.notice_about(record.name)
@@ -536,6 +554,8 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         broken_node=_blocking_node(state, record),
     )
     facts = _with_ends(facts, state, record, now_ms)
+    if facts.has_failed_first_start:
+        facts = msgspec.structs.replace(facts, predecessor=_find_predecessor(state, name))
     if facts.update in ("paused", "rollback_paused"):
         facts = _with_versions(facts, state, record)
     if record.stack and facts.update == "paused":

@@ -142,6 +142,21 @@ def test_a_new_volume_makes_another_first_start(shop):
     assert (verdict(shop, changed)["services"][0]["cause"], starts(shop)) == ("first-start-failed", 2)
 
 
+def test_nobody_is_advised_to_remove_the_volume_of_a_renamed_database(shop):
+    def deploy(name):
+        services = {name: SERVED_DATABASE | {"volumes": ["data:/var/lib/postgresql/data"]}}
+        return shop.sim.ask(ChangeStack(stack="shop", body={"services": services, "volumes": {"data": {}}}), "deploy")
+
+    assert shop.follow(deploy("db"))["state"] == "succeeded"
+    shop.engine.ports["shop_pg"] = SILENT
+    changed = deploy("pg")
+    shop.wait(20)
+    shop.engine.kill(shop.sim.now_ns, exit_code=1)
+    shop.wait(10)
+    [found] = verdict(shop, changed)["services"]
+    assert found["problem"]["reason"] == "It uses the data of shop_db, so keep its volume."
+
+
 @pytest.mark.parametrize(("simulate", "outcome"), [({}, "worked"), ({"fails_to_start": True}, "failed")])
 def test_a_release_without_replicas_is_judged_once_it_has_some(shop, simulate, outcome):
     shop.follow(shop.deploy({"worker": {"image": "shop:1", "scale": 0}}))
