@@ -90,6 +90,16 @@ def _count_exited(service: Service) -> int:
     return int(service["given_up"]) if has_run else 0
 
 
+def has_given_up_starting(service: Service) -> bool:
+    """Check whether a replica could not even be started, and neither a restart nor an update will replace it."""
+    if not service["given_up"] or service["mode"] not in ("replicated", "global"):
+        return False
+    if update_state(service) in _UNFINISHED or _is_looking_for_image(service):
+        return False
+    last: dict[str, Any] = next(iter(service.get("history", ())), {})
+    return decode(last.get("reason") or "", NotStarted) is not None
+
+
 def describe_replicas(service: Service) -> str:
     """Say how many replicas run or have completed."""
     exited, running, wanted = _count_exited(service), service["running"], service["replicas"]

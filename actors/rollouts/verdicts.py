@@ -17,6 +17,7 @@ from .progress import (
     describe_delays,
     describe_remarks,
     describe_replicas,
+    has_given_up_starting,
     update_state,
 )
 from .removals import RemovalFacts, judge_ending, judge_removed_service
@@ -243,6 +244,8 @@ def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure |
     if state == "paused" or has_continued:
         return failure("update-failed", f"The update of {name} failed{why}.", "update-failed")
     if "exited" in reported and reported["exited"].get("stops") == "clients":
+        return "stuck", reported["exited"]
+    if "exited" in reported and has_given_up_starting(service):
         return "stuck", reported["exited"]
     if facts.get("has_unopened_port") and service["completed"] >= service["replicas"]:
         return failure("stuck", f"{name} has exited without ever listening on the port of its domain.")

@@ -3,6 +3,8 @@
 import pytest
 from released_shop import released_shop
 
+from raftyard.actors.causes.kinds import NotStarted
+from raftyard.actors.causes.stored import encode
 from raftyard.actors.requests import ChangeService, ChangeStack, DescribeReleases, DescribeRollout, RunService
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.actors.runtimes.interface import PortCheck
@@ -140,6 +142,15 @@ def test_a_new_volume_makes_another_first_start(shop):
     shop.engine.kill(shop.sim.now_ns, exit_code=3)
     shop.wait(10)
     assert (verdict(shop, changed)["services"][0]["cause"], starts(shop)) == ("first-start-failed", 2)
+
+
+def test_a_service_that_cannot_be_started_and_is_not_restarted_fails_its_deployment(shop):
+    changed = shop.deploy({"worker": {"image": "shop:1", "restart": "no"}})
+    shop.wait(3)
+    shop.engine.kill(shop.sim.now_ns, why=encode(NotStarted("no such file")), exit_code=127)
+    shop.wait(3)
+    assert [one.get("cause") for one in verdict(shop, changed)["services"]] == ["stuck"]
+    assert shop.follow(shop.deploy({"worker": {"image": "shop:2", "restart": "no"}}))["state"] == "succeeded"
 
 
 def test_nobody_is_advised_to_remove_the_volume_of_a_renamed_database(shop):
