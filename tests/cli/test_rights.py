@@ -215,7 +215,8 @@ class TestDeploying:
                 assert "blog" not in answer.text or answer.status_code == 403, path
                 if answer.status_code == 200:
                     allowed.append(path)
-        assert set(allowed) == {"/openapi.json", "/healthz", "/readyz", "/clusters/{cluster}/health"}
+        of_own_stacks = {"/clusters/{cluster}/health", "/clusters/{cluster}/requests"}
+        assert set(allowed) == {"/openapi.json", "/healthz", "/readyz", *of_own_stacks}
 
     def test_the_name_of_a_service_does_not_decide_to_which_stack_it_belongs(self, server: Server) -> None:
         self.put(server, {})

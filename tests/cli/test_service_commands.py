@@ -114,6 +114,8 @@ def test_a_service_is_shown_with_its_settings(run: Run, client: Client):
         "              B=two words",
         "constraints:  node.labels.gpu == yes",
         "limits:       memory_mib 64",
+        "updates stop a replica first, because its update_config does not say start-first",
+        "a failed update is not rolled back, because its update_config does not say rollback",
     ]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from functools import partial
 from typing import NamedTuple, TypeVar
 
@@ -45,9 +46,12 @@ class KeptSettings(Part):
         rules = self._directory.hosts.hosts.rules if view is None else view.rules
         return 0 < rules < needed and not self._sender.has_rules(needed)
 
-    def choose_backup_time(self, requested_s: float | None) -> float | None:
+    def choose_backup_time(self, requested_s: float | None, specs: Iterable[ServiceSpec]) -> float | None:
         """Return for how long a release may wait for backups. None while older hosts would not wait."""
         if self.lacks(Rules.RELEASES_WAIT_FOR_BACKUPS):
+            return None
+        # Just after a start, the rules are unknown. Only a release with backups is worth waiting for them.
+        if not self._sender.has_rules(Rules.RELEASES_WAIT_FOR_BACKUPS) and not any(spec.backups for spec in specs):
             return None
         return DEFAULT_WITHIN_S if requested_s is None else float(requested_s)
 

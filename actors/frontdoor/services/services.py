@@ -107,14 +107,15 @@ class Services(Part):
         if request.is_patch:
             patched = self._patch(request, MAX_PATCH_TRIES)
             return patched.then(lambda service: self._add_notes(service, is_new=False))
+        spec = _read_checked_spec(request.body, request.service)
         command = commands.PutService(
             name=request.service,
-            spec=_read_checked_spec(request.body, request.service),
+            spec=spec,
             version=request.version,
             keeps_replicas="replicas" not in request.body,
             looks_up=self._sender.has_rules(Rules.IMAGES_ARE_LOOKED_UP),
             pulls=request.pull,
-            backup_within_s=self._settings.choose_backup_time(request.backup_within_s),
+            backup_within_s=self._settings.choose_backup_time(request.backup_within_s, [spec]),
         )
         changed = self._put(command, request.by)
         return changed.then(lambda service: self._add_notes(service, is_new=service["version"] == 1))
@@ -153,7 +154,7 @@ class Services(Part):
 
         def write(service: ServiceDetail) -> Promise[ServiceDetail]:
             command = _make_patch_command(service, request, looks_up)
-            within_s = self._settings.choose_backup_time(request.backup_within_s)
+            within_s = self._settings.choose_backup_time(request.backup_within_s, [command.spec])
             return self._put(msgspec.structs.replace(command, backup_within_s=within_s), request.by)
 
         def retry_if_stale(written: Promise[ServiceDetail]) -> None:

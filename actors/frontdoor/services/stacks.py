@@ -151,7 +151,7 @@ class Stacks(Part):
             inferred_restarts=stack.inferred_restarts if has_evidence else (),
             builds=self._select_builds(stack),
             commit=request.commit if self._sender.has_rules(Rules.RELEASES_ARE_RECORDED) else "",
-            backup_within_s=self._settings.choose_backup_time(request.backup_within_s),
+            backup_within_s=self._settings.choose_backup_time(request.backup_within_s, dict(stack.services).values()),
         )
 
     def _select_builds(self, stack: StackSpec) -> dict[str, str]:

@@ -92,8 +92,11 @@ class ProcessLog:
     def has_lost_lines(self) -> bool:
         """Check whether its oldest part has been removed."""
         with self._lock:
-            self._try_mark()
-            return self._unstored_marks()[0][0] > 0
+            try:
+                self._try_mark()
+                return self._unstored_marks()[0][0] > 0
+            except FileNotFoundError:  # Its replica is being removed.
+                return False
 
     def _unstored_marks(self) -> list[tuple[int, int]]:
         """The marks, including the one that could not be written."""

@@ -348,6 +348,9 @@ def test_kept_containers_do_not_start_while_an_heir_might_have_taken_over():
         shop.deploy()
         shop.until(shop.is_protected)
         source, [heir] = shop.source, shop.targets
+        [third] = shop.others
+        if sim.leader() != third:
+            sim.transfer(third)  # As the leader, the heir would hear nothing of the source, and take over.
         before = containers(shop.engine(source))
         sim.break_part(source, "path", to=heir, for_=60)
         sim.lose(source, for_=2)
