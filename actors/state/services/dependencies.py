@@ -205,4 +205,6 @@ def _why_never(name: str, condition: str, tables: ClusterTables) -> str:
     # The results of service calls record these words.
     is_older = tables.rules < Rules.RETRIES_ARE_ADVISED
     advice = "fix it and change its force_update to start it again" if is_older else "fix it and deploy it again"
+    if other.spec.pre_start_of and tables.rules >= Rules.RUNNING_JOBS_FINISH:
+        return f" ({told}: {advice}, or remove it from pre_start)"
     return f" ({told}: {advice}, or remove it from depends_on)"
