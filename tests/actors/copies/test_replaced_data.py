@@ -229,9 +229,10 @@ def test_after_a_takeover_an_idle_host_gets_a_copy_at_once_and_both_of_two_takeo
 def test_a_host_that_has_returned_is_not_awaited_again_if_it_gets_a_volume_of_the_same_name():
     with copied_shop() as shop:
         old = shop.source
-        shop.sim.lose(old, for_="25s")
+        shop.sim.lose(old, for_="35s")  # The failover takes 25 s, and the host must still be away then.
         shop.until(lambda: shop.pool.takeover and "taken-over" in shop.list_problems(), 30)
         assert f"once {old} returns" in shop.list_problems()["taken-over"]["reason"]
+        shop.sim.wait(12)  # A host that has just returned knows no leader, and so none of the cluster's problems.
         shop.until(lambda: "returns" not in shop.list_problems()["taken-over"]["reason"], 40)
         shop.sim.wait(15)
 
