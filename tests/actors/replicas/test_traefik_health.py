@@ -3,6 +3,7 @@
 import pytest
 from engine_yard import EngineYard
 
+from raftyard.actors.replicas.engine.failed_starts import MAX_FINISH_S
 from raftyard.actors.replicas.engine.traefik_health import SETTLE_S
 from raftyard.actors.requests import ChangeStack, RemoveStack
 from raftyard.actors.runtimes.interface import PortCheck
@@ -66,6 +67,8 @@ def test_a_release_that_never_listens_is_undone_without_getting_requests():
         for _ in range(140):
             yard.run(1)
             assert yard.routed() == old
+        yard.run(MAX_FINISH_S)  # It may be migrating.
+        assert yard.routed() == old
         assert yard.running_ids() == old
 
 
