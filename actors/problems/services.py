@@ -522,7 +522,7 @@ def _find_predecessor(state: ClusterState, name: str) -> str:
     """Return the leaving service that has stopped so that this one gets its data."""
     for record in state.services():
         obstacles = record.departure.obstacles if record.departure else ()
-        if any(one.successor == name and one.resource == "data" for one in obstacles):
+        if any(obstacle.successor == name and obstacle.resource == "data" for obstacle in obstacles):
             return record.name
     return ""
 

@@ -59,7 +59,7 @@ class DepartureFacts(TypedDict):
 
 
 class BackupFacts(TypedDict):
-    """The backups before the release of a change, and those that would undo it after a failure."""
+    """The backups before the release of a change, and the backups that would undo it after a failure."""
 
     own: list[ReleaseBackupView]
     undoing: list[ReleaseBackupView]

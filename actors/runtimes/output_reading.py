@@ -178,7 +178,7 @@ class _Reading:
     def _read_period(self, replica: ObservedReplica, since_ns: int, tail: int | None) -> Iterator[Block]:
         """Read a log at least until the period ends, and report if rotation has deleted the period's beginning."""
         until_ns = self._asked.until_ns
-        # The last lines of a log, and those that follow them, do not claim to be all.
+        # Nobody expects a tail, or a log that is being followed, to be complete.
         rotation = self._find_rotation(replica.id) if tail is None and self._asked.with_ended else None
         size = 0
         for block in self._read_blocks(replica.id, since_ns, tail):

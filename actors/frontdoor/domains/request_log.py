@@ -84,7 +84,9 @@ class RequestLog(Part):
         self, request: DescribeRequests, progress: _Progress, answers: Answers
     ) -> Promise[dict[str, Any]] | dict[str, Any]:
         """Pass on the lines before which no host can have another. The others are read again for the next page."""
-        pages: dict[str, RequestPage] = {host: one.value for host, one in answers.items() if one.value is not None}
+        pages: dict[str, RequestPage] = {
+            host: answer.value for host, answer in answers.items() if answer.value is not None
+        }
         for host in progress.unfinished:
             self._note_omissions(request, progress, host, pages.get(host))
         due_ns = min([page["read_ns"] for page in pages.values() if page["has_more"]], default=2**63)
@@ -118,7 +120,7 @@ class RequestLog(Part):
             return
         if page["is_off"]:
             progress.omitted[host] = f"the request log is turned off on {name}, with REQUEST_LOG=0"
-        # The last lines of a log, and those that follow them, do not claim to be all.
+        # Nobody expects a tail, or a log that is being followed, to be complete.
         if page["deleted_before_ns"] and request.with_ended and request.step == "begin":
             before = show_time(page["deleted_before_ns"])
             progress.omitted[f"{host} deleted"] = f"{name} has deleted its requests before {before} to save space"

@@ -50,6 +50,7 @@ def find_failing_replicas(reports: Iterable[PathReport]) -> Iterator[ProblemView
 def _count_own_failures(replica: PathReport, replicas: list[PathReport]) -> int:
     if not replica["failed"]:
         return 0
-    siblings = [one for one in replicas if one["name"] != replica["name"] and one["template"] == replica["template"]]
+    others = [other for other in replicas if other["name"] != replica["name"]]
+    siblings = [other for other in others if other["template"] == replica["template"]]
     answered = {path for sibling in siblings for path in sibling["answered"]}
     return sum(count for path, count in replica["failed"] if path in answered)

@@ -16,7 +16,7 @@ KILL_SHOWN_S = 600
 MAX_SHOWN_S = 3_600
 """Repeated kills are shown for twice the time between the last two, between these limits."""
 RELATED_S = 2 * 86_400
-"""Kills within this time count as repeated, which includes those of a nightly job."""
+"""Kills within this time count as repeated, even if they only hit a nightly job."""
 
 
 def list_kills(state: ClusterState, now_ms: int, explained: Collection[str]) -> Iterator[ProblemView]:

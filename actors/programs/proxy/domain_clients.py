@@ -1,4 +1,4 @@
-"""What the proxy does for the clients of domains, and not for those of published ports.
+"""What the proxy does only for the clients of domains.
 
 These clients are HAProxy, which connects from addresses of its own, and sends one HTTP/1.1 request at a time. If a
 replica hangs up, HAProxy would tell the visitor that nothing was processed, and browsers would send even a POST again.

@@ -37,7 +37,7 @@ class _FailedStart(msgspec.Struct, kw_only=True):
     port: int
     until_ns: int
     newest_task: int
-    """Of those that were assigned when it failed. Any later one may be its successor."""
+    """Of the tasks that were assigned when it failed. Any later task may be its successor."""
     port_due_ns: int | None = 0
     """None while the port is being checked."""
     is_over: bool = False

@@ -85,7 +85,8 @@ def _list_expired(repository: Repository, listing: output.Listing, *, spares_rec
     task = repository.task
     kept = {backup.id for backup in retention.kept_with_releases(backups, task.settings.keep, task.kept_snapshots)}
     if spares_recent:
-        kept |= {one.id for one in retention.select_recent(backups, task.settings.keep, time.time_ns() // 1_000_000)}
+        recent = retention.select_recent(backups, task.settings.keep, time.time_ns() // 1_000_000)
+        kept |= {backup.id for backup in recent}
     # A snapshot that voids another one comes later than it, so it is never deleted earlier.
     expired = [*listing.worthless, *[one for one in listing.backups if one.id[:8] not in kept]]
     return [one.id for one in expired[:MAX_FORGOTTEN]]

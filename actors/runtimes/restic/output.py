@@ -98,7 +98,7 @@ def read_snapshots(output: str, name: str = "", project_name: str = "") -> Listi
 
 
 def _select_directory(stored: list[Stored], name: str, project_name: str) -> list[Stored]:
-    """At a former path, those without the tag count, too: they are from an older version, or void another one."""
+    """At a former path, untagged snapshots count, too: they are from an older version, or void another one."""
     former = {snapshot.hostname for snapshot in stored if unquote(snapshot.tag(PROJECT)) == project_name}
     return [
         snapshot

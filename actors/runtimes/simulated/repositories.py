@@ -54,8 +54,9 @@ class SimulatedRepositories:
             self._add(task, volumes[task.volume], now_ns(), is_replaced=False)
             staying = retention.kept_with_releases([*known], task.settings.keep, task.kept_snapshots)
             staying += retention.select_recent([*known], task.settings.keep, (self.epoch_ns + now_ns()) // NS_PER_MS)
-            for expired in () if task.release else known.keys() - {*staying}:
-                del known[expired]
+            if not task.release:
+                for expired in known.keys() - {*staying}:
+                    del known[expired]
         elif task.kind == "restore":
             found = next((data for snapshot, data in known.items() if snapshot.id == task.snapshot), None)
             if found is None:

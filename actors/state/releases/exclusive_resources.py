@@ -85,10 +85,10 @@ def _list_names(stack: str, service: NamedSpec, network: Network) -> list[str]:
 
 
 def _list_overlapping_subnets(ours: Network, theirs: Network) -> Iterator[str]:
-    for one, other in product(ours.subnets, theirs.subnets):
+    for own, other in product(ours.subnets, theirs.subnets):
         with suppress(ValueError):  # The engine reports invalid ones.
-            if ip_network(one.subnet, strict=False).overlaps(ip_network(other.subnet, strict=False)):
-                yield one.subnet
+            if ip_network(own.subnet, strict=False).overlaps(ip_network(other.subnet, strict=False)):
+                yield own.subnet
 
 
 def _list_devices(spec: ServiceSpec) -> list[str]:

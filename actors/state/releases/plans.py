@@ -220,7 +220,8 @@ def plan_return(tables: ClusterTables, removed: RemovedService) -> Rollback:
 def _list_others(tables: ClusterTables, stack: str, concerned: Collection[str]) -> tuple[str, ...]:
     """List what the rollback of one service leaves alone. It may need the services that are leaving."""
     leaving = [service for service in tables.services.departing() if service.stack == stack]
-    return tuple([one.name for one in (*list_services(tables, stack), *leaving) if one.name not in concerned])
+    services = *list_services(tables, stack), *leaving
+    return tuple([service.name for service in services if service.name not in concerned])
 
 
 def _define(timeline: Timeline, name: str, version: Version) -> Definition:

@@ -69,7 +69,7 @@ def read_service(tables: ClusterTables, service: Service) -> Timeline:
 
 
 def list_services(tables: ClusterTables, stack: str) -> list[Service]:
-    """List the services of a stack, without those for a single command, and those that have left it."""
+    """List the services of a stack, except temporary and leaving ones."""
     services = tables.services.of_stack(stack)
     return [service for service in services if not is_temporary(service.spec) and service.departure is None]
 

@@ -28,7 +28,7 @@ from .standby_checks import check_standbys
 
 
 def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Outcome:
-    """Create or update the services of a stack, and remove those that are omitted, now or as `leavers`."""
+    """Create or update the services of a stack, and remove the omitted ones, now or as `leavers`."""
     requested = command
     before, command = tables.services.of_stack(command.name), complete_stack(tables, command)
     command = replace(command, keeps=command.keeps + list_kept_steps(before, command.keeps))

@@ -637,7 +637,7 @@ class Ended(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Listener(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A task whose replica listens. `ports` are those of its domains that are open, as in `Template.domain_ports`."""
+    """A task whose replica listens. `ports` are the open ports of its domains, as in `Template.domain_ports`."""
 
     task: int
     ports: tuple[int, ...] = ()
