@@ -1,4 +1,5 @@
 """Start Raftyard: the same command as `raftyard serve`."""
+
 import sys
 
 if sys.version_info < (3, 11):  # noqa: UP036  # pip has refused to install it, and this says why.
@@ -6,7 +7,10 @@ if sys.version_info < (3, 11):  # noqa: UP036  # pip has refused to install it, 
 try:
     from raftyard.cli import main
 except ModuleNotFoundError as missing:
-    print(f"Raftyard is not installed here ({missing}); run: python3 -m venv .venv && .venv/bin/pip install -e . && .venv/bin/python run.py", file=sys.stderr)
+    print(
+        f"Raftyard is not installed here ({missing}); run: python3 -m venv .venv && .venv/bin/pip install -e . && .venv/bin/python run.py",
+        file=sys.stderr,
+    )
     raise SystemExit(2) from None
 if __name__ == "__main__":
     main()

@@ -67,8 +67,7 @@ class _Reconcile(Message, frozen=True, kw_only=True, gc=False):
 
 
 class Node(Member):
-    """A node of a cluster. `first_nodes` are those with which the cluster was created; its first leader records them.
-    """
+    """A node of a cluster. `first_nodes` are those with which the cluster was created; its first leader records them."""
 
     def __init__(
         self,

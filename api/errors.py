@@ -227,8 +227,7 @@ def problem_of(error: errors.RaftyardError) -> Problem:
 
 
 def error_class(status: int, name: str | None) -> type[errors.RaftyardError] | None:
-    """The exception for a response: the one that it names, or one for its status. None if HTTP itself is the reason.
-    """
+    """The exception for a response: the one that it names, or one for its status. None if HTTP itself is the reason."""
     if name in errors.__all__ and name not in ("PortInUse", "MachineRaised"):  # These need more than a message.
         return getattr(errors, name)  # type: ignore[no-any-return]
     if status == Malformed.status:

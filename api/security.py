@@ -197,7 +197,5 @@ def _is_ip_address(name: str) -> bool:
 def refusal(problem: Problem, environ: WSGIEnvironment, start_response: Any) -> Iterable[bytes]:
     """The response for a request that no resource receives."""
     body = problem_body(problem, environ.get("PATH_INFO", ""))
-    start_response(
-        status_line(problem.status), [*problem_headers(problem), ("Content-Length", str(len(body)))]
-    )
+    start_response(status_line(problem.status), [*problem_headers(problem), ("Content-Length", str(len(body)))])
     return [] if environ["REQUEST_METHOD"] == "HEAD" else [body]

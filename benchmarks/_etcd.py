@@ -63,9 +63,7 @@ class Etcd:
         leader = self._ports[self._leader()]
         command = [sys.executable, "-m", "benchmarks._etcd", f"127.0.0.1:{leader}"]
         pipe = subprocess.PIPE
-        self._client = subprocess.Popen(
-            command, stdin=pipe, stdout=pipe, text=True, cwd=Path(__file__).parent.parent
-        )
+        self._client = subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, cwd=Path(__file__).parent.parent)
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -31,9 +31,7 @@ def installed_settings(address: str) -> dict[str, str]:
 class HostCluster:
     """Its servers have the settings of installed ones, and REST has this port. Several clusters can share the hosts."""
 
-    def __init__(
-        self, hosts: list[Host], port: int = 8000, *, program: str | None = None, **settings: str
-    ) -> None:
+    def __init__(self, hosts: list[Host], port: int = 8000, *, program: str | None = None, **settings: str) -> None:
         """The first host founds the cluster, and the others join it. `program`: the command of another version."""
         self.hosts = hosts
         self.program = program

@@ -120,9 +120,7 @@ class Host(Namespaces):
         # With other mounts, a process begins in the root directory.
         command = self.inside("env", f"--chdir={self.folder}", *command)
         with (self.folder / log).open("ab") as file:
-            self._started.append(
-                subprocess.Popen(command, env=os.environ | environment, stdout=file, stderr=file)
-            )
+            self._started.append(subprocess.Popen(command, env=os.environ | environment, stdout=file, stderr=file))
 
     def docker(self, *words: str) -> str:
         """What the `docker` command prints."""

@@ -108,10 +108,6 @@ def start_members(system: System, count: int = 3, delay_s: float = 0.0, data: Pa
     return leader
 
 
-def command(
-    session: str, sequence: int, acknowledged: int, reply_to: str, payload: bytes = PAYLOAD
-) -> Submit:
+def command(session: str, sequence: int, acknowledged: int, reply_to: str, payload: bytes = PAYLOAD) -> Submit:
     """One command of 100 bytes."""
-    return Submit(
-        session=session, sequence=sequence, acknowledged=acknowledged, command=payload, reply_to=reply_to
-    )
+    return Submit(session=session, sequence=sequence, acknowledged=acknowledged, command=payload, reply_to=reply_to)

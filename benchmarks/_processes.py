@@ -38,9 +38,7 @@ class Processes:
     def __init__(self) -> None:
         self.is_there = importlib.util.find_spec("zmq") is not None
         if not self.is_there:
-            talk(
-                "pyzmq is not installed, so the figures of three processes are null: pip install 'raftyard[hosts]'"
-            )
+            talk("pyzmq is not installed, so the figures of three processes are null: pip install 'raftyard[hosts]'")
         self.running: dict[str, subprocess.Popen[str]] = {}
         """By address, which is also the name of the member."""
         self._secret = secrets.token_urlsafe()
@@ -112,9 +110,7 @@ class Processes:
             if len(leaders) == 1 and (leader := leaders.pop()) is not None:
                 return str(leader)
             time.sleep(0.05)
-        raise RuntimeError(
-            f"no agreement on a leader within {PATIENCE_S:g} s; the machine is too busy to measure"
-        )
+        raise RuntimeError(f"no agreement on a leader within {PATIENCE_S:g} s; the machine is too busy to measure")
 
     def work(self, for_s: float) -> tuple[float, int]:
         """Calls through all processes at once: how many commands were applied per second, and how many elections took
@@ -187,9 +183,7 @@ class Orders:
     def work(self, for_s: float) -> dict[str, int]:
         """Calls from several clients for some time: how many were answered, and how often this member was elected."""
         elected = []
-        self._system.events.observe(
-            lambda event: elected.append(event) if event.kind == "leader-elected" else None
-        )
+        self._system.events.observe(lambda event: elected.append(event) if event.kind == "leader-elected" else None)
         until = time.monotonic() + for_s
         answered = 0
 

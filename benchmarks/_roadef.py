@@ -76,9 +76,7 @@ def find(folder: str) -> dict[str, tuple[Path, Path]]:
         if models:
             pairs = {model.stem.removeprefix("model_"): model for model in models}
             return {name: (model, place / f"assignment_{name}.txt") for name, model in pairs.items()}
-    raise UsageError(
-        f"--data {folder}: no model_NAME.txt there; name the folder that holds the ROADEF instances"
-    )
+    raise UsageError(f"--data {folder}: no model_NAME.txt there; name the folder that holds the ROADEF instances")
 
 
 def parse(model: str, assignment: str) -> Instance:
@@ -87,9 +85,7 @@ def parse(model: str, assignment: str) -> Instance:
     try:
         read = _parse(numbers, tuple(map(int, assignment.split())))
     except StopIteration:
-        raise UsageError(
-            "a model file ends early; it is not one of the challenge's, or was cut off"
-        ) from None
+        raise UsageError("a model file ends early; it is not one of the challenge's, or was cut off") from None
     if next(numbers, None) is not None or len(read.initial) != len(read.processes):
         raise UsageError("a model file has numbers left over, or its assignment is another instance's")
     return read

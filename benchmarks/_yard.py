@@ -98,9 +98,7 @@ class LargeCluster:
         return (
             self.placed_told >= wanted
             and self.is_agreed()
-            and all(
-                voter.state.statistics()["replicas_placed"] == wanted == running(voter) for voter in self.voters
-            )
+            and all(voter.state.statistics()["replicas_placed"] == wanted == running(voter) for voter in self.voters)
         )
 
     def is_agreed(self) -> bool:

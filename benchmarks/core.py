@@ -55,9 +55,7 @@ class Trio:
         """One proposal, until nothing is left to do for it."""
         due = min(self.deadlines.values())
         if self.now_ns >= due < NEVER_NS:
-            self.queue.extend(
-                [(name, DeadlineReached()) for name, at in self.deadlines.items() if at <= self.now_ns]
-            )
+            self.queue.extend([(name, DeadlineReached()) for name, at in self.deadlines.items() if at <= self.now_ns])
         self.queue.append((self.leader, Propose(payloads=payloads)))
         self.run()
 

@@ -55,9 +55,7 @@ class Nodes:
         call = SubmitServiceCall(body=CALL, wait_s=PATIENCE_S)
         answer = self._system.ask(CLUSTER, call, timeout_s=PATIENCE_S + 5)
         if answer["status"] != "executed":
-            raise RuntimeError(
-                f"a service call is {answer['status']} after {PATIENCE_S:g} s; expected executed"
-            )
+            raise RuntimeError(f"a service call is {answer['status']} after {PATIENCE_S:g} s; expected executed")
 
     def transfer_s(self) -> float:
         """The leader hands over to another."""

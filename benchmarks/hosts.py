@@ -56,11 +56,7 @@ class Swarm:
     def leader(self) -> Host:
         """The host of the leader."""
         leads = "{{.ManagerStatus.Leader}}"
-        return next(
-            host
-            for host in self._hosts
-            if host.docker("node", "inspect", "self", "--format", leads) == "true"
-        )
+        return next(host for host in self._hosts if host.docker("node", "inspect", "self", "--format", leads) == "true")
 
 
 def one_run(kind: type[Raftyard | Swarm], replicas: int) -> tuple[float, float]:
@@ -95,9 +91,7 @@ def run(options: Options) -> dict[str, Any]:
         for kind, start in kinds.items():
             taken[kind].append(one_run(start, replicas))
             started_s, replaced_s = taken[kind][-1]
-            talk(
-                f"hosts: run {turn + 1} of {runs}, {kind}: {started_s:.1f} s, {replaced_s:.1f} s after the loss"
-            )
+            talk(f"hosts: run {turn + 1} of {runs}, {kind}: {started_s:.1f} s, {replaced_s:.1f} s after the loss")
     return {"runs": runs, "replicas": replicas} | {
         f"{kind}_{key}": sample(times[which] for times in taken[kind])
         for kind in kinds

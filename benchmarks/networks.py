@@ -107,9 +107,7 @@ def way_to_service(hosts: list[Host]) -> tuple[tuple[Place, str], Place]:
 
 def connect_with_wireguard(hosts: list[Host]) -> list[str]:
     """The addresses of the hosts in a tunnel of their own."""
-    keys = [
-        subprocess.run(["wg", "genkey"], capture_output=True, text=True, check=True).stdout for _ in hosts
-    ]
+    keys = [subprocess.run(["wg", "genkey"], capture_output=True, text=True, check=True).stdout for _ in hosts]
     public = [
         subprocess.run(["wg", "pubkey"], input=key, capture_output=True, text=True, check=True).stdout.strip()
         for key in keys
@@ -125,9 +123,7 @@ def connect_with_wireguard(hosts: list[Host]) -> list[str]:
         for other, peer in enumerate(hosts):
             if other != me:
                 endpoint, allowed = f"{peer.address}:{WIREGUARD_PORT}", f"192.168.99.{other + 1}/32"
-                host.run(
-                    "wg", "set", link, "peer", public[other], "endpoint", endpoint, "allowed-ips", allowed
-                )
+                host.run("wg", "set", link, "peer", public[other], "endpoint", endpoint, "allowed-ips", allowed)
         host.run("ip", "address", "add", f"192.168.99.{me + 1}/24", "dev", link)
         host.run("ip", "link", "set", link, "mtu", "1420", "up")
     return [f"192.168.99.{me + 1}" for me in range(len(hosts))]

@@ -36,7 +36,8 @@ PROJECTS = {
     "shop": {
         "services": {
             "db": _SERVICE | {"image": "redis:7", "volumes": ["data:/data"], "healthcheck": _CHECK},
-            "web": _SERVICE | {
+            "web": _SERVICE
+            | {
                 "image": "busybox:1",
                 "command": ["sh", "-c", _ORDERS],
                 "ports": ["8082:80"],

@@ -108,9 +108,7 @@ def run(options: Options) -> dict[str, Any]:
         with engine_of(url):
             _containers(url, sizes, runs, take)
     else:
-        talk(
-            "no engine, so the figures of containers are null: .ci/engines run python -m benchmarks runtimes"
-        )
+        talk("no engine, so the figures of containers are null: .ci/engines run python -m benchmarks runtimes")
     ports = proxy.run({"runs": str(runs), "seconds": "1"})
     shares = {
         f"{key}_cpu_us_per_request": ports[name] and ports[name]["cpu_us_per_request"]

@@ -80,9 +80,7 @@ def copy_with_tar(source: Host, target: Host, data: str) -> float:
     copy.mkdir()
     begin_s = time.monotonic()
     programs = [
-        subprocess.Popen(
-            host.inside("env", f"--chdir={ROOT}", sys.executable, "-m", "benchmarks._tar_stream", *words)
-        )
+        subprocess.Popen(host.inside("env", f"--chdir={ROOT}", sys.executable, "-m", "benchmarks._tar_stream", *words))
         for host, words in (
             (target, ("receive", target.address, str(copy))),
             (source, ("send", target.address, data)),

@@ -96,6 +96,4 @@ UNLISTED = {
 }
 """The modules of aliases, and of commands that only Raftyard itself runs. These commands are `hidden`."""
 
-MODULES = UNLISTED | {
-    name: module for section in (EVERYDAY | OTHERS).values() for name, (module, _) in section.items()
-}
+MODULES = UNLISTED | {name: module for section in (EVERYDAY | OTHERS).values() for name, (module, _) in section.items()}

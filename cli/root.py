@@ -57,13 +57,15 @@ def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -
 @server_options.with_clock
 @server_options.with_processes
 @click.option(
-    "--version", is_flag=True, is_eager=True, expose_value=False, callback=_print_version,
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_print_version,
     help="Show the version and exit.",
 )
 @click.pass_context
-def main(
-    context: click.Context, /, data: Path | None, ephemeral: bool, processes: bool, **given: str | None
-) -> None:
+def main(context: click.Context, /, data: Path | None, ephemeral: bool, processes: bool, **given: str | None) -> None:
     """Run a command, or without one, start the server."""
     atexit.register(gc.freeze)  # Collecting garbage at exit would take a tenth of a short command's time.
     command = context.invoked_subcommand

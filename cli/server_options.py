@@ -42,8 +42,7 @@ with_settings = _with(
     click.option(
         "--runtime",
         metavar="KIND",
-        help="How replicas run: simulated, container, process, or container,process "
-        "[default: RUNTIME, or simulated].",
+        help="How replicas run: simulated, container, process, or container,process [default: RUNTIME, or simulated].",
     ),
     click.option(
         "--engines",
@@ -53,8 +52,7 @@ with_settings = _with(
     click.option(
         "--capacity",
         metavar="SLOTS",
-        help="Slots of each node, or auto: nodes share this host's processors and memory "
-        "[default: CAPACITY, or 100].",
+        help="Slots of each node, or auto: nodes share this host's processors and memory [default: CAPACITY, or 100].",
     ),
     click.option(
         "--page",

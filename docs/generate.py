@@ -79,8 +79,7 @@ def compose_keys_page() -> dict[Path, str]:
     """The page about Compose keys, with the keys that the parser knows."""
     file = FOLDER / "compose-keys.md"
     rows = [
-        Row(effect, (effect, ", ".join(f"`{key}`" for key in sorted(keys))))
-        for effect, keys in service_keys().items()
+        Row(effect, (effect, ", ".join(f"`{key}`" for key in sorted(keys)))) for effect, keys in service_keys().items()
     ]
     return {file: with_tables(file.read_text(encoding="utf-8"), "compose-keys", ("status", "keys"), rows)}
 

@@ -425,9 +425,7 @@ class Host(Actor):
             self._start_actors(hosted, spec)
         except StorageBroken as error:
             is_damaged = isinstance(error, StorageDamaged)
-            self._failed(
-                hosted, NodeFailed(cluster=cluster, node=name, reason=str(error), is_damaged=is_damaged)
-            )
+            self._failed(hosted, NodeFailed(cluster=cluster, node=name, reason=str(error), is_damaged=is_damaged))
             return
         except (NoSuchActor, SystemClosed):
             return  # The front door is ending, together with its nodes.
@@ -497,9 +495,7 @@ class Host(Actor):
             settings, ends = hosted.settings, (message.source, message.target)
             parent = cluster_actor(hosted.cluster)
             try:
-                self.context.spawn(
-                    Link, link, hosted.cluster, *ends, settings.link, settings.under, parent=parent
-                )
+                self.context.spawn(Link, link, hosted.cluster, *ends, settings.link, settings.under, parent=parent)
             except NameTaken:
                 pass  # The node itself was faster.
             except (NoSuchActor, SystemClosed):

@@ -151,17 +151,14 @@ def check_machine(machine: object) -> None:
     for method in METHODS:
         function = getattr(machine, method, None)
         if not callable(function):
-            raise InvalidRequest(
-                f"{name} has no method `{method}`", hint=f"a state machine needs {', '.join(METHODS)}"
-            )
+            raise InvalidRequest(f"{name} has no method `{method}`", hint=f"a state machine needs {', '.join(METHODS)}")
         problem = why_not_run(function)
         if problem:
             raise InvalidRequest(f"{name}.{method} {problem}", hint="write an ordinary `def`")
 
 
 def check_maker(make: object) -> None:
-    """Raises InvalidRequest if the argument cannot create a state machine, as far as this is known before calling it.
-    """
+    """Raises InvalidRequest if the argument cannot create a state machine, as far as this is known before calling it."""
     if not callable(make):
         raise InvalidRequest("the state machine is an instance", hint="pass its class, or a function that creates one")
     if isinstance(make, type):

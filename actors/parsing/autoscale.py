@@ -40,9 +40,7 @@ def load_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
     how = spec.simulate
     for field, metrics in (("usage", how.usage), ("demand", how.demand)):
         if len(metrics) > MOST_METRICS:
-            yield InvalidCall(
-                f"$.simulate.{field}", f"{len(metrics)} metrics", f"use at most {MOST_METRICS}"
-            )
+            yield InvalidCall(f"$.simulate.{field}", f"{len(metrics)} metrics", f"use at most {MOST_METRICS}")
         for name in metrics:
             yield from _metric_faults(name, f"$.simulate.{field}.{name[:50]}")
             if name in _OF_RESERVED:

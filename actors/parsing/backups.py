@@ -42,9 +42,7 @@ def backup_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
             yield InvalidCall(path, "volumes of global services cannot be backed up", "use mode replicated")
         if backup.volume not in named:
             hint = (
-                f"name one of {', '.join(sorted(named))}"
-                if named
-                else "mount a named volume or a writable directory"
+                f"name one of {', '.join(sorted(named))}" if named else "mount a named volume or a writable directory"
             )
             yield InvalidCall(f"{path}.volume", f"the service has no volume {backup.volume[:100]!r}", hint)
         if backup.volume in known:

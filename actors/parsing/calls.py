@@ -83,15 +83,11 @@ def _containers(body: Mapping[str, Any]) -> list[tuple[str, Mapping[str, Any]]]:
         raise InvalidCall("$", "no container is given", f"send for example {EXAMPLE}")
     listed = body["containers"]
     if not isinstance(listed, list | tuple):
-        raise InvalidCall(
-            "$.containers", f"expected a list, got {_kind(listed)}", "put the containers in [ ]"
-        )
+        raise InvalidCall("$.containers", f"expected a list, got {_kind(listed)}", "put the containers in [ ]")
     if not listed:
         raise InvalidCall("$.containers", "the list is empty", "add at least one container")
     if len(listed) > MAX_SERVICES:
-        raise InvalidCall(
-            "$.containers", f"{len(listed)} containers", f"send at most {MAX_SERVICES} in one call"
-        )
+        raise InvalidCall("$.containers", f"{len(listed)} containers", f"send at most {MAX_SERVICES} in one call")
     return [(f"$.containers[{i}]", _container(value, f"$.containers[{i}]")) for i, value in enumerate(listed)]
 
 
@@ -107,9 +103,7 @@ def _request(container: Mapping[str, Any], path: str, shared: int | None) -> Ser
         raise InvalidCall(f"{path}.replicas", "replicas is given here and at the top", "keep one of the two")
     replicas = _replicas(container, path) if "replicas" in container else shared
     if replicas is None:
-        raise InvalidCall(
-            f"{path}.replicas", "the number of replicas is missing", 'add for example "replicas": 3'
-        )
+        raise InvalidCall(f"{path}.replicas", "the number of replicas is missing", 'add for example "replicas": 3')
     slots = _whole(container["slots"], f"{path}.slots", least=1) if "slots" in container else 1
     name = _name(container, path)
     cluster = None
@@ -139,9 +133,7 @@ def _name(container: Mapping[str, Any], path: str) -> str:
     """`name`, otherwise `id-N` from `id` or `uniq_id`, otherwise derived from `description` or `label`."""
     for field in ("name", "id", "uniq_id", "description", "label"):
         if field in container:
-            _check_naming_field(
-                container[field], f"{path}.{field}", number_allowed=field in ("id", "uniq_id")
-            )
+            _check_naming_field(container[field], f"{path}.{field}", number_allowed=field in ("id", "uniq_id"))
     if "name" in container:
         return service_name(container["name"], f"{path}.name")
     for field in ("id", "uniq_id"):
@@ -156,9 +148,7 @@ def _name(container: Mapping[str, Any], path: str) -> str:
 def _check_naming_field(value: object, path: str, *, number_allowed: bool) -> None:
     if isinstance(value, str):
         if not value.strip():
-            raise InvalidCall(
-                path, "the string is empty", "write at least one letter or digit, or omit the field"
-            )
+            raise InvalidCall(path, "the string is empty", "write at least one letter or digit, or omit the field")
         return
     if number_allowed and isinstance(value, int) and not isinstance(value, bool) and abs(value) < 10**20:
         return

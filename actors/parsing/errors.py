@@ -29,9 +29,7 @@ def within(place: str) -> Iterator[None]:
         raise InvalidCall(place + error.path.removeprefix("$"), error.message, error.hint, key=error.key) from None
 
 
-def unknown(
-    kind: str, word: object, known: Iterable[str], path: str, also: Iterable[str] = ()
-) -> InvalidCall:
+def unknown(kind: str, word: object, known: Iterable[str], path: str, also: Iterable[str] = ()) -> InvalidCall:
     """A `kind` of word (field, key, setting) that is not known there. `also`: known too, but not worth listing."""
     name, words = str(word)[:100], tuple(known)
     where = "" if path == "$" else " here"

@@ -17,15 +17,11 @@ def service_name(name: str, path: str) -> str:
     if len(name) > MAX_NAME:
         raise InvalidCall(path, f"the name has {len(name)} characters", f"use at most {MAX_NAME}")
     if not _NAME.fullmatch(name) or name in (".", ".."):
-        raise InvalidCall(
-            path, f"{name!r} cannot be used in a URL", "use letters, digits, - _ . : @ without spaces"
-        )
+        raise InvalidCall(path, f"{name!r} cannot be used in a URL", "use letters, digits, - _ . : @ without spaces")
     return name
 
 
-def check_cluster(
-    name: str, replicas: int, cluster: NestedCluster, slots: int, path: str, reserved_at: str
-) -> None:
+def check_cluster(name: str, replicas: int, cluster: NestedCluster, slots: int, path: str, reserved_at: str) -> None:
     """Whether a service with this name can be such a cluster. Raises InvalidCall."""
     if name and not _CLUSTER_NAME.fullmatch(name):
         raise InvalidCall(

@@ -178,9 +178,7 @@ def _drain(asked: object, resolve: Resolve) -> DrainPlanRequest:
     if not isinstance(parallel, int) or isinstance(parallel, bool) or parallel < 0:
         raise InvalidCall(f"{path}.max_parallel", "expected a whole number", "use 0 (all at once) or more")
     if deadline_s is not None and (
-        not isinstance(deadline_s, int | float)
-        or isinstance(deadline_s, bool)
-        or not 0 <= deadline_s <= MOST_SECONDS
+        not isinstance(deadline_s, int | float) or isinstance(deadline_s, bool) or not 0 <= deadline_s <= MOST_SECONDS
     ):
         raise InvalidCall(f"{path}.deadline_s", "expected seconds", "use 0 or more, or omit it")
     nodes = _nodes(given.get("nodes"), f"{path}.nodes", resolve, hint)

@@ -177,9 +177,7 @@ def _faults(spec: ServiceSpec, body: Mapping[str, Any]) -> Iterator[InvalidCall]
             message = f"the limit {limit} is below the reservation {reserved}"
             yield InvalidCall(f"$.limits.{field}", message, "raise the limit, or lower the reservation")
     if spec.rollback.failure_action == "rollback":
-        yield InvalidCall(
-            "$.rollback.failure_action", "a rollback is not rolled back", "use pause or continue"
-        )
+        yield InvalidCall("$.rollback.failure_action", "a rollback is not rolled back", "use pause or continue")
     if spec.time_limit_s and not spec.is_job:
         yield InvalidCall("$.time_limit_s", f"a {spec.mode} service is not a job", "omit it")
     if spec.max_concurrent and not spec.is_job:
@@ -222,9 +220,7 @@ def _check_cluster(spec: ServiceSpec, name: str) -> None:
         raise InvalidCall("$.mode", f"a cluster cannot be {spec.mode}", "use replicated or global")
     for field in _NO_CLUSTER_HAS:
         if getattr(spec, field) != getattr(ServiceSpec(), field):
-            raise InvalidCall(
-                f"$.{field}", f"a cluster has no {field}", "omit it, or give it to a service inside"
-            )
+            raise InvalidCall(f"$.{field}", f"a cluster has no {field}", "omit it, or give it to a service inside")
     if spec.reservations.gpus and spec.reservations.gpu_milli < WHOLE:
         message = f"a node of a cluster has whole GPUs, not {spec.reservations.gpu_milli} thousandths of one"
         raise InvalidCall("$.reservations.gpu_milli", message, "omit it")

@@ -50,11 +50,7 @@ def advice(text: str, line: int, column: int, problem: str) -> tuple[int, str]:
 def odd_space(value: str) -> str:
     """What is wrong with a text that was meant to be a key and its value."""
     found = _ODD_SPACE.match(value)
-    return (
-        f"there is {INVISIBLE[found[2]]} after {found[1]} here; replace it with an ordinary one"
-        if found
-        else ""
-    )
+    return f"there is {INVISIBLE[found[2]]} after {found[1]} here; replace it with an ordinary one" if found else ""
 
 
 def _odd_line(line: str) -> str:
@@ -66,11 +62,7 @@ def _odd_line(line: str) -> str:
     if "\t" in line[: _indent(line)]:
         return "the line is indented with a tab; use spaces"
     return next(
-        (
-            f"there is {what} here; replace it with an ordinary one"
-            for sign, what in INVISIBLE.items()
-            if sign in line
-        ),
+        (f"there is {what} here; replace it with an ordinary one" for sign, what in INVISIBLE.items() if sign in line),
         "",
     )
 
@@ -90,9 +82,7 @@ def _colon(lines: list[str], near: list[int]) -> tuple[int, str]:
         and _COMPLETE.match(lines[near[1] - 1])
         and _indent(lines[near[0] - 1]) > _indent(lines[near[1] - 1])
     ):
-        return near[
-            0
-        ], f"it is indented further than line {near[1]}, which already has a value; align the two"
+        return near[0], f"it is indented further than line {near[1]}, which already has a value; align the two"
     return near[0], ""
 
 

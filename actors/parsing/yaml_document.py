@@ -221,9 +221,7 @@ class Document:
             first = self._keys.get((*path, key))
             if first is not None:
                 self.mistakes.append(
-                    self._mistake(
-                        place, f"duplicate key {key!r}, first in line {first[0]}; keep only one"
-                    )
+                    self._mistake(place, f"duplicate key {key!r}, first in line {first[0]}; keep only one")
                 )
                 continue
             self._keys[(*path, key)] = place

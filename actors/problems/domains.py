@@ -75,9 +75,7 @@ class DomainReport(TypedDict):
     dashboard: NotRequired[DashboardReport]
 
 
-def expiring(
-    domain: str, known: Sequence[CertificateRecord], now_ms: int, problem: str
-) -> ExpiringCertificate | None:
+def expiring(domain: str, known: Sequence[CertificateRecord], now_ms: int, problem: str) -> ExpiringCertificate | None:
     """The certificate of a domain, if it needs attention. `problem` is why its renewal has failed, if it has."""
     used = best_for(domain, known, now_ms)
     if used is None:

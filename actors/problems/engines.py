@@ -104,17 +104,13 @@ def engine_problems(engines: Sequence[EngineHealth], like_compose: Container[str
     for (service, reason), hosts in closed.items():
         what, advice = split_advice(reason)
         where = "".join(f" on {host}" for host in dict.fromkeys(hosts) if host)
-        found.append(
-            problem("port-closed", service=service, problem=what, where=where, reason=sentence(advice))
-        )
+        found.append(problem("port-closed", service=service, problem=what, where=where, reason=sentence(advice)))
     edited = {name: service for one in engines for name, service in one.get("outdated_networks", {}).items()}
     found += [problem("network-outdated", network=name, service=service) for name, service in edited.items()]
     volumes = {name: service for one in engines for name, service in one.get("outdated_volumes", {}).items()}
     found += [problem("volume-outdated", volume=name, service=service) for name, service in volumes.items()]
     failed = {service: why for one in engines for service, why in one.get("failed_commands", {}).items()}
-    found += [
-        problem("start-command-failed", service=service, reason=sentence(why)) for service, why in failed.items()
-    ]
+    found += [problem("start-command-failed", service=service, reason=sentence(why)) for service, why in failed.items()]
     warned = {service: text for engine in engines for service, text in engine.get("warnings", {}).items()}
     found += [problem("engine-warning", service=service, warning=sentence(text)) for service, text in warned.items()]
     found += [stray for engine in engines for stray in _stray_problems(engine, like_compose)]

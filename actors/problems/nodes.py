@@ -15,9 +15,7 @@ from .kinds import problem
 from .words import some
 
 
-def node_problems(
-    state: ClusterState, without_engine: Collection[str], activity: Activity
-) -> Iterator[ProblemView]:
+def node_problems(state: ClusterState, without_engine: Collection[str], activity: Activity) -> Iterator[ProblemView]:
     """without_engine: nodes that answer, but whose own container engine does not."""
     # For a broken node, the part that does not work is named instead.
     down = tuple([node.name for node in state.nodes() if node.status == "down" and node.health != "broken"])

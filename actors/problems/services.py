@@ -260,9 +260,7 @@ def _given_up(service: ServiceFacts) -> Found:
         found = problem("exited", service=service.name, replicas=which, them=them, code=service.exit.code)
         return found | _output(service.exit)
     how = "" if service.exit is None else f"The last one ended with {_how(service.exit)}."
-    return problem("failed", service=service.name, replicas=which, them=them, exit=how) | _output(
-        service.exit
-    )
+    return problem("failed", service=service.name, replicas=which, them=them, exit=how) | _output(service.exit)
 
 
 def _delayed(service: ServiceFacts) -> Found:
@@ -384,9 +382,7 @@ def _misplaced(service: ServiceFacts) -> Found:
         return None
     what, reason = (cause.problem, cause.details) if isinstance(cause, Misplaced) else split_advice(str(cause))
     if not service.replicas:  # A global service has as many as there are suitable nodes.
-        return problem(
-            "no-suitable-node", service=service.name, replicas=service.name, reason=sentence(reason)
-        )
+        return problem("no-suitable-node", service=service.name, replicas=service.name, reason=sentence(reason))
     return problem("misplaced", service=service.name, problem=what, reason=sentence(reason))
 
 

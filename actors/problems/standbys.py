@@ -27,9 +27,7 @@ def standby_problems(database: Condition, *, has_clients: bool = False) -> Itera
     if (found := _missing_standbys(database)) is not None:
         yield found
     elif (primary := database.primary) is not None and primary.activity in ("unreachable", "hanging"):
-        yield problem(
-            "primary-unheard", service=database.service, nodes=_nodes([primary]), causes=causes([primary])
-        )
+        yield problem("primary-unheard", service=database.service, nodes=_nodes([primary]), causes=causes([primary]))
     if cramped := _nodes([one for one in database.members if one.cramped and one.activity != "blocked"]):
         yield problem("standby-room", service=database.service, nodes=cramped, where=" and ".join(cramped))
     if any(one.trouble == "limits" for one in database.members):
@@ -52,15 +50,11 @@ def _no_primary(database: Condition) -> ProblemView | None:
     if founder in away or len(away) > 1 or (away and has_no_majority):
         lacking = away + [one for one in members if one not in away and one.is_empty and founder is None]
         reason = _what_helps(database, away, left)
-        return problem(
-            "no-primary", service=name, nodes=_nodes(lacking), causes=causes(lacking), reason=reason
-        )
+        return problem("no-primary", service=name, nodes=_nodes(lacking), causes=causes(lacking), reason=reason)
     if database.is_starting:
         return None
     busy = [one for one in members if one.activity not in ("electing", "connecting", "serving", "streaming")]
-    return problem(
-        "primary-pending", service=name, nodes=_nodes(busy), causes=f": {causes(busy)}" if busy else ""
-    )
+    return problem("primary-pending", service=name, nodes=_nodes(busy), causes=f": {causes(busy)}" if busy else "")
 
 
 def _what_helps(database: Condition, away: Sequence[Member], left: Sequence[Member]) -> str:
@@ -96,9 +90,7 @@ def _missing_standbys(database: Condition) -> ProblemView | None:
         return None
     if database.is_served:
         has = "has one of two standbys" if len(missing) == 1 else "has no standby"
-        risk = (
-            "Another failure would stop it." if len(missing) == 1 else "A failure of its host would stop it."
-        )
+        risk = "Another failure would stop it." if len(missing) == 1 else "A failure of its host would stop it."
     else:
         has, risk = "lacks a standby" if len(missing) == 1 else "lacks its standbys", ""
     facts: dict[str, Any] = {"has": has, "causes": causes(missing), "risk": risk, "volume": database.volume}

@@ -25,7 +25,7 @@ _VARIABLE = re.compile(
     re.MULTILINE | re.DOTALL | re.VERBOSE,
 )
 _ESCAPE = re.compile(r"\\(?:0([0-7]{1,3})|([abcfnrtv$\"\\]))")
-_CHARACTERS = dict(zip("abfnrtv\"\\", "\a\b\f\n\r\t\v\"\\", strict=True)) | {"$": "$$", "c": "\\c"}
+_CHARACTERS = dict(zip('abfnrtv"\\', '\a\b\f\n\r\t\v"\\', strict=True)) | {"$": "$$", "c": "\\c"}
 
 
 class Variable(NamedTuple):

@@ -151,9 +151,7 @@ def reference_loader() -> tuple[str, ...] | None:
     return None if compose is None else compose.command
 
 
-def _config(
-    command: tuple[str, ...], sources: Sources, stack: str, *more: str
-) -> subprocess.CompletedProcess[str]:
+def _config(command: tuple[str, ...], sources: Sources, stack: str, *more: str) -> subprocess.CompletedProcess[str]:
     words = [*command, *sources.options(stack), "config", *more]
     try:
         ran = subprocess.run(
@@ -175,9 +173,7 @@ def _config(
     return ran
 
 
-def _values(
-    command: tuple[str, ...], sources: Sources, stack: str, names: tuple[str, ...]
-) -> dict[str, str | None]:
+def _values(command: tuple[str, ...], sources: Sources, stack: str, names: tuple[str, ...]) -> dict[str, str | None]:
     """Look up the values of variables in the environment and `.env`, with all of their lines; None if one is not
     set."""
     if not names:

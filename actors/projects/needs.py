@@ -49,9 +49,7 @@ def _needs_of_service(host: ServerHost, stack: str, spec: ServiceSpec) -> Iterat
     for name, text in privileges_of(spec):
         yield replace(blank, name=name), text
     sockets = engine_sockets(host.socket)
-    repositories = [
-        Mount(type="bind", source=backup.to, target="/") for backup in spec.backups if backup.to[:1] == "/"
-    ]
+    repositories = [Mount(type="bind", source=backup.to, target="/") for backup in spec.backups if backup.to[:1] == "/"]
     for mount in [mount for mount in (*spec.volumes, *repositories) if mount.type == "bind"]:
         path = os.path.realpath(mount.source)
         if not is_mount_allowed(mount, path, host.policy, sockets):
@@ -73,12 +71,8 @@ def missing_needs(host: ServerHost, stack: str, needs: Sequence[Need]) -> list[N
     """Select what has not been granted. Raises ProjectError if a symbolic link would widen a permission: `--yes` in a
     script must not agree to a link that a replica or a checkout has brought."""
     granted = host.permissions_of(stack)
-    missing = [
-        need for need in needs if not any(_covers(permission, need.permission) for permission in granted)
-    ]
-    for wanted in [
-        need.permission for need in missing if need.permission.path not in ("", need.permission.name)
-    ]:
+    missing = [need for need in needs if not any(_covers(permission, need.permission) for permission in granted)]
+    for wanted in [need.permission for need in missing if need.permission.path not in ("", need.permission.name)]:
         around = [
             permission
             for permission in granted

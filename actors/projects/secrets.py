@@ -96,9 +96,7 @@ def _entries(service: Any, kind: str) -> list[dict[str, Any]]:
     if not isinstance(service, dict) or not isinstance(service.get(kind), list):
         return []
     service[kind] = [{"source": entry} if isinstance(entry, str) else entry for entry in service[kind]]
-    return [
-        entry for entry in service[kind] if isinstance(entry, dict) and isinstance(entry.get("source"), str)
-    ]
+    return [entry for entry in service[kind] if isinstance(entry, dict) and isinstance(entry.get("source"), str)]
 
 
 def _read(path: Path, name: str, kind: str) -> bytes:

@@ -24,9 +24,7 @@ def read_specs(stack: str, document: dict[str, Any], *, with_steps: bool = False
 def name_images(document: dict[str, Any], stack: str) -> tuple[str, ...]:
     """Set the image name of each service that is built, as Compose does, and return these services."""
     built = [
-        name
-        for name, service in document["services"].items()
-        if isinstance(service, dict) and service.get("build")
+        name for name, service in document["services"].items() if isinstance(service, dict) and service.get("build")
     ]
     for name in built:
         service = document["services"][name]

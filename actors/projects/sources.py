@@ -93,9 +93,7 @@ def withheld_variables(environ: Mapping[str, str], url: str = "") -> tuple[str, 
         "PORT": port and port[1],
         "TOKEN": environ.get("RAFTYARD_TOKEN"),
     }
-    return tuple(
-        [name for name in CONNECTION if name in environ and (used[name] or environ[name]) == environ[name]]
-    )
+    return tuple([name for name in CONNECTION if name in environ and (used[name] or environ[name]) == environ[name]])
 
 
 @contextmanager
@@ -108,13 +106,9 @@ def readable(sources: Sources) -> Iterator[Sources]:
     except OSError:
         contents = []  # Compose reports missing files.
     texts = [
-        _without_settings(file, _text(file, content), sources)
-        for file, content in zip(files, contents, strict=False)
+        _without_settings(file, _text(file, content), sources) for file, content in zip(files, contents, strict=False)
     ]
-    if all(
-        text.encode() == content.replace(b"\r\n", b"\n")
-        for text, content in zip(texts, contents, strict=True)
-    ):
+    if all(text.encode() == content.replace(b"\r\n", b"\n") for text, content in zip(texts, contents, strict=True)):
         yield sources
         return
     from tempfile import TemporaryDirectory  # `ps` starts faster without it.

@@ -64,9 +64,7 @@ def on_change_membership(raft: "Raft", event: ChangeMembership) -> None:
     """§4.3: if more than one voter changes, the old and the new set decide together until that is committed."""
     now = raft.membership
     reason = _objection(raft) or _objection_to_set(raft, event)
-    changed = [
-        voter for voter in now.voters + event.voters if (voter in now.voters) != (voter in event.voters)
-    ]
+    changed = [voter for voter in now.voters + event.voters if (voter in now.voters) != (voter in event.voters)]
     outgoing = now.voters if len(changed) > 1 else ()
     wanted = Membership(voters=event.voters, outgoing=outgoing, learners=event.learners)
     _change(raft, event.ref, reason, wanted)
@@ -249,7 +247,5 @@ def _send_timeout_now(raft: "Raft", to: str) -> None:
     # Whenever this arrives, voters respond although they hear from this leader, so its lease is no longer valid.
     raft.lease.is_void = True
     raft.out.append(
-        TimeoutNow(
-            cluster=raft.cluster, sender=raft.member, to=to, term=raft.term, incarnation=raft.incarnation
-        )
+        TimeoutNow(cluster=raft.cluster, sender=raft.member, to=to, term=raft.term, incarnation=raft.incarnation)
     )

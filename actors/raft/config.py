@@ -56,9 +56,7 @@ class RaftConfig(msgspec.Struct, frozen=True, kw_only=True):
                 f"{self.heartbeat_ms}, {self.election_min_ms}, {self.election_max_ms}"
             )
         if self.lease_reads and not (self.check_quorum and 0 <= self.clock_drift < 1):
-            raise ValueError(
-                f"lease_reads needs check_quorum, and a clock_drift from 0 to 1, not {self.clock_drift}"
-            )
+            raise ValueError(f"lease_reads needs check_quorum, and a clock_drift from 0 to 1, not {self.clock_drift}")
         if not 0 < self.snapshot_chunk_bytes <= self.max_snapshot_inflight_bytes:
             raise ValueError(
                 "a snapshot's pieces must satisfy 0 < snapshot_chunk_bytes <= max_snapshot_inflight_bytes, not "

@@ -84,9 +84,7 @@ class Restored(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The ID with which it takes part (`member_id`). Empty: its name."""
 
     @staticmethod
-    def bootstrap(
-        voters: tuple[str, ...] = (), learners: tuple[str, ...] = (), member: str = ""
-    ) -> "Restored":
+    def bootstrap(voters: tuple[str, ...] = (), learners: tuple[str, ...] = (), member: str = "") -> "Restored":
         """A new member. All first members start with the same lists. A member that is in neither list waits to be
         added, and needs an ID that was never used before: `member`."""
         return Restored(membership=Membership(voters=tuple(voters), learners=tuple(learners)), member=member)
@@ -110,27 +108,76 @@ class Raft:
 
     __slots__ = (
         # identity
-        "member", "cluster", "incarnation", "config", "random",
+        "member",
+        "cluster",
+        "incarnation",
+        "config",
+        "random",
         # state of all members
-        "now_ns", "role", "term", "voted_for", "leader", "log", "memberships", "membership",
-        "commit_index", "handed_index", "contacts", "dropped",
+        "now_ns",
+        "role",
+        "term",
+        "voted_for",
+        "leader",
+        "log",
+        "memberships",
+        "membership",
+        "commit_index",
+        "handed_index",
+        "contacts",
+        "dropped",
         # snapshots: entries that are no longer in the log, and a snapshot that is being received
-        "snapshot", "base_membership", "incoming", "installing",
+        "snapshot",
+        "base_membership",
+        "incoming",
+        "installing",
         # storage: writes in progress, and how far the log is durable
-        "durable_index", "hard_dirty", "unsaved_from", "older", "newer", "pending", "sequence", "done_sequence",
-        "hard_sequence", "held", "saves_at_once", "watched_sequence", "watched_ns",
+        "durable_index",
+        "hard_dirty",
+        "unsaved_from",
+        "older",
+        "newer",
+        "pending",
+        "sequence",
+        "done_sequence",
+        "hard_sequence",
+        "held",
+        "saves_at_once",
+        "watched_sequence",
+        "watched_ns",
         # followers and candidates
-        "heard_leader_ns", "led_until_ns", "verified_index", "votes", "is_pre_voting", "ask_round",
+        "heard_leader_ns",
+        "led_until_ns",
+        "verified_index",
+        "votes",
+        "is_pre_voting",
+        "ask_round",
         # leaders
-        "beats", "peers", "own", "voter_sets", "term_start", "uncommitted", "uncommitted_bytes", "round",
+        "beats",
+        "peers",
+        "own",
+        "voter_sets",
+        "term_start",
+        "uncommitted",
+        "uncommitted_bytes",
+        "round",
         "lease",
-        "transfer_target", "transfer_ref", "transfer_sent",
-        "election_min_ns", "election_range_ns",
+        "transfer_target",
+        "transfer_ref",
+        "transfer_sent",
+        "election_min_ns",
+        "election_range_ns",
         # reads and deadlines
-        "reads", "timer_ns", "notice_ns", "give_up_ns",
+        "reads",
+        "timer_ns",
+        "notice_ns",
+        "give_up_ns",
         # results of the current step
-        "out", "acks", "news", "install_out",
-    )  # fmt: skip
+        "out",
+        "acks",
+        "news",
+        "install_out",
+    )
 
     def __init__(
         self,

@@ -75,10 +75,16 @@ def ask_for_pre_votes(raft: "Raft") -> None:
     for to in _other_voters(raft):
         raft.out.append(
             PreVoteRequest(
-                cluster=raft.cluster, sender=raft.member, to=to, term=raft.term, incarnation=raft.incarnation,
-                last_index=log.last_index, last_term=log.last_term, round=raft.ask_round,
+                cluster=raft.cluster,
+                sender=raft.member,
+                to=to,
+                term=raft.term,
+                incarnation=raft.incarnation,
+                last_index=log.last_index,
+                last_term=log.last_term,
+                round=raft.ask_round,
             )
-        )  # fmt: skip
+        )
 
 
 def campaign(raft: "Raft", transfer: bool) -> None:
@@ -89,10 +95,16 @@ def campaign(raft: "Raft", transfer: bool) -> None:
     for to in _other_voters(raft):
         raft.out.append(
             VoteRequest(
-                cluster=raft.cluster, sender=raft.member, to=to, term=raft.term, incarnation=raft.incarnation,
-                last_index=log.last_index, last_term=log.last_term, transfer=transfer,
+                cluster=raft.cluster,
+                sender=raft.member,
+                to=to,
+                term=raft.term,
+                incarnation=raft.incarnation,
+                last_index=log.last_index,
+                last_term=log.last_term,
+                transfer=transfer,
             )
-        )  # fmt: skip
+        )
 
 
 def count_own_vote(raft: "Raft") -> None:
@@ -115,9 +127,7 @@ def settle_term(raft: "Raft", message: Any) -> bool:
         raft.drop("hears a leader")
         return False
     leader = message.sender if kind is Append or kind is InstallSnapshot else None
-    reason = (
-        "transferred leadership" if kind is VoteRequest and message.transfer else f"saw term {message.term}"
-    )
+    reason = "transferred leadership" if kind is VoteRequest and message.transfer else f"saw term {message.term}"
     become_follower(raft, message.term, leader, reason)
     return True
 
@@ -129,10 +139,16 @@ def _answer_older_term(raft: "Raft", message: Any) -> None:
     if type(message) is Append or type(message) is InstallSnapshot:
         raft.out.append(
             AppendReply(
-                cluster=raft.cluster, sender=raft.member, to=message.sender, term=raft.term,
-                incarnation=raft.incarnation, success=False, match=0, round=0,
+                cluster=raft.cluster,
+                sender=raft.member,
+                to=message.sender,
+                term=raft.term,
+                incarnation=raft.incarnation,
+                success=False,
+                match=0,
+                round=0,
             )
-        )  # fmt: skip
+        )
     elif type(message) is VoteRequest:
         _reply_to_vote(raft, message.sender, granted=False)
     else:
@@ -144,10 +160,15 @@ def on_pre_vote_request(raft: "Raft", message: PreVoteRequest) -> None:
     granted = _knows_the_voters(raft) and message.term >= raft.term and not _hears_leader(raft) and could_lead
     raft.out.append(
         PreVoteReply(
-            cluster=raft.cluster, sender=raft.member, to=message.sender, term=raft.term,
-            incarnation=raft.incarnation, granted=granted, round=message.round,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=message.sender,
+            term=raft.term,
+            incarnation=raft.incarnation,
+            granted=granted,
+            round=message.round,
         )
-    )  # fmt: skip
+    )
     if raft.is_pre_voting and not could_lead:
         ask_for_pre_votes(raft)  # The sender may have refused while it still had a leader.
     elif raft.is_pre_voting and granted and message.sender < raft.member:
@@ -218,10 +239,14 @@ def on_timeout_now(raft: "Raft", message: TimeoutNow) -> None:
 def _reply_to_vote(raft: "Raft", to: str, granted: bool) -> None:
     raft.out.append(
         VoteReply(
-            cluster=raft.cluster, sender=raft.member, to=to, term=raft.term, incarnation=raft.incarnation,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=to,
+            term=raft.term,
+            incarnation=raft.incarnation,
             granted=granted,
         )
-    )  # fmt: skip
+    )
 
 
 def _count_votes(raft: "Raft") -> None:

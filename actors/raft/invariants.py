@@ -150,19 +150,13 @@ class Invariants:
                 self._broken("starts at its snapshot", core.member, f"{seen.applied}, not {begins}")
         seen.commit = seen.applied
         self.seen[core.member] = seen
-        self._register(
-            core, core.log.base_term, core.first_index, *core.entries(core.first_index, core.last_index + 1)
-        )
+        self._register(core, core.log.base_term, core.first_index, *core.entries(core.first_index, core.last_index + 1))
         if before is None:
             return seen
         durable = before.hard_state
         if core.term < durable.term:
             self._broken("terms survive", core.member, f"{core.term} after {durable.term}")
-        if (
-            core.term == durable.term
-            and durable.voted_for is not None
-            and core.voted_for != durable.voted_for
-        ):
+        if core.term == durable.term and durable.voted_for is not None and core.voted_for != durable.voted_for:
             # The first step of a new incarnation is complete. A vote may have been added, but never changed.
             self._broken("votes survive", core.member, f"{core.voted_for} after {durable.voted_for}")
         index = before.core.durable_index

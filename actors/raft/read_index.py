@@ -140,10 +140,15 @@ def _answer(raft: "Raft", asker: str | None, number: int, index: int) -> None:
         return
     raft.out.append(
         ReadIndexReply(
-            cluster=raft.cluster, sender=raft.member, to=asker, term=raft.term, incarnation=raft.incarnation,
-            batch=number, index=index,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=asker,
+            term=raft.term,
+            incarnation=raft.incarnation,
+            batch=number,
+            index=index,
         )
-    )  # fmt: skip
+    )
 
 
 def fail_as_leader(raft: "Raft", leader: str | None) -> None:
@@ -168,10 +173,14 @@ def _ask_leader(raft: "Raft") -> None:
     raft.give_up_ns = raft.now_ns + raft.config.election_max_ms * 1_000_000
     raft.out.append(
         ReadIndexRequest(
-            cluster=raft.cluster, sender=raft.member, to=raft.leader, term=raft.term, incarnation=raft.incarnation,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=raft.leader,
+            term=raft.term,
+            incarnation=raft.incarnation,
             batch=reads.batch,
         )
-    )  # fmt: skip
+    )
 
 
 def on_read_index_reply(raft: "Raft", message: ReadIndexReply) -> None:

@@ -79,11 +79,20 @@ def append_own(raft: "Raft", payloads: tuple[bytes, ...], cost: int) -> int:
             progress.told_ns = now_ns
             raft.out.append(
                 Append(
-                    cluster=raft.cluster, sender=raft.member, to=peer, term=raft.term,
-                    incarnation=raft.incarnation, prev_index=first - 1, prev_term=prev_term, terms=terms,
-                    payloads=payloads, commit=commit, round=raft.round, memberships=memberships,
+                    cluster=raft.cluster,
+                    sender=raft.member,
+                    to=peer,
+                    term=raft.term,
+                    incarnation=raft.incarnation,
+                    prev_index=first - 1,
+                    prev_term=prev_term,
+                    terms=terms,
+                    payloads=payloads,
+                    commit=commit,
+                    round=raft.round,
+                    memberships=memberships,
                 )
-            )  # fmt: skip
+            )
         else:
             told = send_more(raft, peer, progress) and told
     if told:
@@ -163,11 +172,20 @@ def _send_entries(
     progress.told_ns = raft.now_ns
     raft.out.append(
         Append(
-            cluster=raft.cluster, sender=raft.member, to=peer, term=raft.term, incarnation=raft.incarnation,
-            prev_index=prev, prev_term=prev_term, terms=terms, payloads=payloads, commit=commit, round=raft.round,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=peer,
+            term=raft.term,
+            incarnation=raft.incarnation,
+            prev_index=prev,
+            prev_term=prev_term,
+            terms=terms,
+            payloads=payloads,
+            commit=commit,
+            round=raft.round,
             memberships=memberships,
         )
-    )  # fmt: skip
+    )
 
 
 def _memberships_among(raft: "Raft", first: int, payloads: tuple[bytes, ...]) -> tuple[int, ...]:
@@ -187,12 +205,19 @@ def send_heartbeat(raft: "Raft", peer: str, progress: Progress) -> None:
     progress.told_commit = raft.commit_index
     raft.out.append(
         Append(
-            cluster=raft.cluster, sender=raft.member, to=peer, term=raft.term, incarnation=raft.incarnation,
-            prev_index=prev, prev_term=raft.log.term_at(prev) if prev else 0, terms=(), payloads=(),
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=peer,
+            term=raft.term,
+            incarnation=raft.incarnation,
+            prev_index=prev,
+            prev_term=raft.log.term_at(prev) if prev else 0,
+            terms=(),
+            payloads=(),
             commit=raft.commit_index,
             round=raft.round,
         )
-    )  # fmt: skip
+    )
 
 
 def broadcast_heartbeat(raft: "Raft") -> None:
@@ -330,9 +355,15 @@ def on_append(raft: "Raft", message: Append) -> None:
     if not new and match > raft.durable_index:
         match = raft.durable_index
     reply = AppendReply(
-        cluster=raft.cluster, sender=raft.member, to=message.sender, term=raft.term, incarnation=raft.incarnation,
-        success=True, match=match, round=message.round,
-    )  # fmt: skip
+        cluster=raft.cluster,
+        sender=raft.member,
+        to=message.sender,
+        term=raft.term,
+        incarnation=raft.incarnation,
+        success=True,
+        match=match,
+        round=message.round,
+    )
     # New entries are written in this step, and their acknowledgement waits for that. That of a heartbeat never does.
     (raft.acks if new else raft.out).append(reply)
 
@@ -422,11 +453,18 @@ def _refuse_append(raft: "Raft", message: Append) -> None:
     hint = raft.log.last_not_after(message.prev_term, message.prev_index - 1)
     raft.out.append(
         AppendReply(
-            cluster=raft.cluster, sender=raft.member, to=message.sender, term=raft.term, incarnation=raft.incarnation,
-            success=False, match=message.prev_index, round=message.round, hint_index=hint,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=message.sender,
+            term=raft.term,
+            incarnation=raft.incarnation,
+            success=False,
+            match=message.prev_index,
+            round=message.round,
+            hint_index=hint,
             hint_term=max(raft.log.term_at(hint), 0),
         )
-    )  # fmt: skip
+    )
 
 
 # --- The leader receives the answers ---

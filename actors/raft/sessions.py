@@ -78,9 +78,7 @@ def encode_time(now_ms: int, number: int = 0) -> bytes:
 class _Session:
     __slots__ = ("last_index", "last_ms", "acknowledged", "results")
 
-    def __init__(
-        self, last_index: int, acknowledged: int, results: dict[int, tuple[bytes, int]], last_ms: int
-    ) -> None:
+    def __init__(self, last_index: int, acknowledged: int, results: dict[int, tuple[bytes, int]], last_ms: int) -> None:
         self.last_index = last_index
         self.last_ms = last_ms
         self.acknowledged = acknowledged
@@ -157,9 +155,7 @@ class Sessions:
             answer, check = results[sequence]
             if check not in (0, crc32(command)):
                 return Applied(session=session, sequence=sequence, refused="another command")
-            return Applied(
-                session=session, sequence=sequence, answer=answer, duplicate=True, decode=self._decode
-            )
+            return Applied(session=session, sequence=sequence, answer=answer, duplicate=True, decode=self._decode)
         if sequence <= known.acknowledged:
             return Applied(session=session, sequence=sequence, duplicate=True, refused="result forgotten")
         answer = _ENCODER.encode(self.machine.apply(index, command))

@@ -32,9 +32,7 @@ def on_snapshot_taken(raft: "Raft", event: SnapshotTaken) -> None:
     if event.incarnation != raft.incarnation:
         return
     assert event.index <= raft.handed_index, "a snapshot holds only what was applied"
-    if event.index < raft.log.base_index or (
-        raft.snapshot is not None and event.index <= raft.snapshot.index
-    ):
+    if event.index < raft.log.base_index or (raft.snapshot is not None and event.index <= raft.snapshot.index):
         return
     raft.snapshot = event
     if event.keep_from > raft.log.first_index:
@@ -60,9 +58,7 @@ def send_more(raft: "Raft", peer: str, progress: Progress) -> None:
         end = min(sending.total, sending.received + config.max_snapshot_inflight_bytes)
     while sending.asked < end:
         size = config.snapshot_chunk_bytes
-        raft.news.append(
-            SnapshotChunkRequest(peer=peer, index=sending.index, offset=sending.asked, size=size)
-        )
+        raft.news.append(SnapshotChunkRequest(peer=peer, index=sending.index, offset=sending.asked, size=size))
         sending.asked += size
 
 
@@ -74,11 +70,19 @@ def on_snapshot_chunk(raft: "Raft", event: SnapshotChunk) -> None:
         return
     raft.out.append(
         InstallSnapshot(
-            cluster=raft.cluster, sender=raft.member, to=event.peer, term=raft.term,
-            incarnation=raft.incarnation, index=mark.index, snapshot_term=mark.term,
-            membership=mark.membership, total=event.total, offset=event.offset, data=event.data,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=event.peer,
+            term=raft.term,
+            incarnation=raft.incarnation,
+            index=mark.index,
+            snapshot_term=mark.term,
+            membership=mark.membership,
+            total=event.total,
+            offset=event.offset,
+            data=event.data,
         )
-    )  # fmt: skip
+    )
     if sending.total < 0:
         sending.total = event.total
         send_more(raft, event.peer, progress)
@@ -90,11 +94,7 @@ def on_install_snapshot_reply(raft: "Raft", message: InstallSnapshotReply) -> No
         return
     progress.last_heard_ns = raft.now_ns
     sending = progress.snapshot
-    if (
-        sending is None
-        or sending.index != message.index
-        or not sending.received < message.received <= sending.total
-    ):
+    if sending is None or sending.index != message.index or not sending.received < message.received <= sending.total:
         return
     sending.received = message.received
     sending.asked = max(sending.asked, message.received)
@@ -125,8 +125,7 @@ def is_sending(raft: "Raft") -> bool:
     """Whether a member that responds is receiving the snapshot. A newer one would force it to start again."""
     since = raft.now_ns - raft.config.election_max_ms * 1_000_000
     return any(
-        progress.state is ProgressState.SNAPSHOT and progress.last_heard_ns >= since
-        for progress in raft.peers.values()
+        progress.state is ProgressState.SNAPSHOT and progress.last_heard_ns >= since for progress in raft.peers.values()
     )
 
 
@@ -200,10 +199,15 @@ def _collect(raft: "Raft", message: InstallSnapshot) -> None:
         return
     raft.out.append(
         InstallSnapshotReply(
-            cluster=raft.cluster, sender=raft.member, to=message.sender, term=raft.term,
-            incarnation=raft.incarnation, index=message.index, received=incoming.received,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=message.sender,
+            term=raft.term,
+            incarnation=raft.incarnation,
+            index=message.index,
+            received=incoming.received,
         )
-    )  # fmt: skip
+    )
 
 
 def _install(raft: "Raft", message: InstallSnapshot, data: bytes) -> None:
@@ -251,7 +255,13 @@ def _acknowledge(raft: "Raft", leader: str) -> None:
     match = min(max(raft.verified_index, raft.commit_index), raft.durable_index)
     raft.out.append(
         AppendReply(
-            cluster=raft.cluster, sender=raft.member, to=leader, term=raft.term, incarnation=raft.incarnation,
-            success=True, match=match, round=0,
+            cluster=raft.cluster,
+            sender=raft.member,
+            to=leader,
+            term=raft.term,
+            incarnation=raft.incarnation,
+            success=True,
+            match=match,
+            round=0,
         )
-    )  # fmt: skip
+    )

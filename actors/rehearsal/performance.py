@@ -168,7 +168,8 @@ class Performance:
     def _find_longest_start_s(self) -> float:
         project = self.project
         return max(
-            project.find_start_time_s(name) + restart_of(spec, is_real=True).delay_s
+            project.find_start_time_s(name)
+            + restart_of(spec, is_real=True).delay_s
             + max(spec.update.delay_s, spec.update.monitor_s)
             for name, spec in project.specs.items()
         )

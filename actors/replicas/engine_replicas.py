@@ -102,8 +102,7 @@ class EngineReplicas:
     def job_statuses(self) -> tuple[VolumeJobStatus, ...]:
         """Return how far the engines are with their jobs."""
         ended = [
-            VolumeJobStatus(id=job.id, volume=job.volume, round=job.round, has_ended=True)
-            for job in self._simulated
+            VolumeJobStatus(id=job.id, volume=job.volume, round=job.round, has_ended=True) for job in self._simulated
         ]
         return (*ended, *[status for message in self._reports.values() for status in message.jobs])
 

@@ -18,8 +18,21 @@ from ..runtimes.interface import Runtime, RuntimeImages, RuntimeVolumes
 from .engine_messages import CallResult, CallRuntime
 
 Lane = Literal[
-    "kill", "fence", "logins", "list", "save", "call", "check", "ports", "read", "search", "image", "restore",
-    "prepare", "data", "scan",
+    "kill",
+    "fence",
+    "logins",
+    "list",
+    "save",
+    "call",
+    "check",
+    "ports",
+    "read",
+    "search",
+    "image",
+    "restore",
+    "prepare",
+    "data",
+    "scan",
 ]
 
 LIMITS: dict[Lane, int] = {

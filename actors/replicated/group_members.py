@@ -215,9 +215,20 @@ class GroupMembers:
         actor = node_actor(self._id, member)
         try:
             self._context.spawn(
-                MachineMember, actor, self._id, member, storage, self._make, self._config, self._link_policy,
-                self._observe, bool(self._home.id), self._changes, self._home.opened_us, restart=RESTARTS,
-            )  # fmt: skip
+                MachineMember,
+                actor,
+                self._id,
+                member,
+                storage,
+                self._make,
+                self._config,
+                self._link_policy,
+                self._observe,
+                bool(self._home.id),
+                self._changes,
+                self._home.opened_us,
+                restart=RESTARTS,
+            )
         except CannotRun as error:
             self._failed(NodeFailed(node=member, reason=str(error), is_damaged=not error.may_pass))
             return

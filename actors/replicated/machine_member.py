@@ -196,9 +196,7 @@ class MachineMember(MemberWithRunner):
         send_reliably(self.context, self._front, LeaderClaim(node=self.node, term=term))
 
     def on_stepped_down(self, term: int, reason: str) -> None:
-        self.context.emit(
-            "leader-stepped-down", cluster=self.cluster, node=self.node, term=term, reason=reason
-        )
+        self.context.emit("leader-stepped-down", cluster=self.cluster, node=self.node, term=term, reason=reason)
         send_reliably(self.context, self._front, LeaderResigned(node=self.node, term=term, reason=reason))
 
     def on_leader_known(self, term: int, leader: str | None) -> None:

@@ -31,7 +31,5 @@ def full_disks(
         used = uses(disk) if with_uses and disk in engine else ()
         if with_uses and own is not None and disk.device == own.device:
             used = (*used, ("Raftyard's data", size_mib(data)))
-        by_device[disk.device] = FullDisk(
-            path=disk.path, free_mib=disk.free_mib, total_mib=disk.total_mib, uses=used
-        )
+        by_device[disk.device] = FullDisk(path=disk.path, free_mib=disk.free_mib, total_mib=disk.total_mib, uses=used)
     return tuple(by_device.values())

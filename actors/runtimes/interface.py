@@ -719,9 +719,7 @@ class RuntimeImages(Protocol):
         they have changed."""
         ...
 
-    def pin(
-        self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = ""
-    ) -> str:
+    def pin(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = "") -> str:
         """Pull the image according to the spec's pull policy, and return the name with which all replicas get the
         same image. For a service whose image is already `pinned`, `name` is the one in its spec. During a download,
         `progress` is called at least once per second, and ends it by raising EngineConflict."""

@@ -98,9 +98,7 @@ def group_usage(groups: Collection[int]) -> dict[int, GroupUsage]:
         if group in groups and pid != group:
             so_far = by_group.get(group, GroupUsage())
             ticks = sum(int(field) for field in fields[11:15])
-            by_group[group] = GroupUsage(
-                so_far.cpu_s + ticks * tick_s, so_far.memory_mib + int(fields[21]) * page_mib
-            )
+            by_group[group] = GroupUsage(so_far.cpu_s + ticks * tick_s, so_far.memory_mib + int(fields[21]) * page_mib)
     return by_group
 
 

@@ -1,6 +1,6 @@
 """Scenarios: scripted outages that give the same result every time.
 
-    from raftyard.actors.scenarios import Simulation
+from raftyard.actors.scenarios import Simulation
 """
 
 import importlib

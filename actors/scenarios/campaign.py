@@ -118,9 +118,7 @@ def _batches(seeds: range) -> Iterator[tuple[int, int]]:
         yield first, min(first + BATCH, seeds.stop)
 
 
-def play_batch(
-    text: str, file: str, first: int, last: int, clock: str | None = None, stop_at: int | None = 1
-) -> bytes:
+def play_batch(text: str, file: str, first: int, last: int, clock: str | None = None, stop_at: int | None = 1) -> bytes:
     """Called in a worker: run the seeds from `first` to before `last` until `stop_at` have failed. Returns msgpack."""
     with QUIET:
         return msgspec.msgpack.encode(_played(text, file, range(first, last), clock, stop_at))

@@ -132,13 +132,9 @@ def _check(tree: ast.Expression) -> None:
     for node in ast.walk(tree):
         match node:
             case ast.Name(id=name) if name.startswith("_"):
-                raise WrongExpression(
-                    f"{name}: names with underscores in front are not allowed", node.col_offset
-                )
+                raise WrongExpression(f"{name}: names with underscores in front are not allowed", node.col_offset)
             case ast.Name(id=name, ctx=ast.Store()) if name in (*_VALUES, *_FUNCTIONS, *_QUESTIONS):
-                raise WrongExpression(
-                    f"{name} is a built-in name; use another name for the variable", node.col_offset
-                )
+                raise WrongExpression(f"{name} is a built-in name; use another name for the variable", node.col_offset)
             case ast.Name(id=name, ctx=ast.Load()):
                 known = (*_VALUES, *_QUESTIONS, *_FUNCTIONS, *sorted(bound[node]))
                 if name not in known:

@@ -246,9 +246,11 @@ class _ServiceInside:
         lambda self: 0 if self._state is None else self._inside.count_running(self._state, self.name)
     )
     placed: Any = property(
-        lambda self: sum(self.on.values())
-        if self._record is None or self._inside.list_unrecorded_crashes()
-        else self._record.placed
+        lambda self: (
+            sum(self.on.values())
+            if self._record is None or self._inside.list_unrecorded_crashes()
+            else self._record.placed
+        )
     )
     pending: Any = property(
         lambda self: 0 if self._record is None else self._record.pending + max(0, self._record.placed - self.placed)

@@ -58,9 +58,7 @@ VERSION = 1
 _WRONG = object()
 
 
-def read_scenario_file(
-    file: FilePath | str, nodes: Sequence[str] | None = None, hosts: Sequence[str] = ()
-) -> Scenario:
+def read_scenario_file(file: FilePath | str, nodes: Sequence[str] | None = None, hosts: Sequence[str] = ()) -> Scenario:
     """Raises WrongScenario, also for a file that cannot be read."""
     path = FilePath(file)
     try:

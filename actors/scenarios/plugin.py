@@ -39,9 +39,12 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
     parser.addini("fail_on_actor_crash", "a Raftyard actor that crashes fails the test", type="bool", default=True)
     group = parser.getgroup("raftyard", "Raftyard scenarios")
     group.addoption(
-        "--scenario-seed", type=int, default=None, metavar="SEED",
+        "--scenario-seed",
+        type=int,
+        default=None,
+        metavar="SEED",
         help="seed for scenarios and the cluster fixture (default: each file's seed, or 0)",
-    )  # fmt: skip
+    )
     group.addoption(
         "--scenario-seeds", type=int, default=1, metavar="N", help="run them with N seeds, as one test each"
     )

@@ -137,9 +137,7 @@ def play(
 class _Run:
     """One run of one scenario."""
 
-    def __init__(
-        self, scenario: Scenario, seed: int, clock: str, with_messages: bool, door: Door | None
-    ) -> None:
+    def __init__(self, scenario: Scenario, seed: int, clock: str, with_messages: bool, door: Door | None) -> None:
         self.door = door
         self.url: str | None = getattr(door, "url", None)
         self.with_messages = with_messages

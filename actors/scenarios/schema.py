@@ -63,6 +63,5 @@ def _step(name: str, argument: dict[str, Any], modifiers: dict[str, dict[str, An
         "type": "object",
         "required": [name],
         "additionalProperties": False,
-        "properties": {name: argument | {"description": verb.summary}}
-        | {word: modifiers[word] for word in allowed},
+        "properties": {name: argument | {"description": verb.summary}} | {word: modifiers[word] for word in allowed},
     }

@@ -228,9 +228,7 @@ class Stage(Targets):
         """Raises ScenarioFailed if a property was violated."""
         broken = self.watch.broken
         if broken is not None:
-            raise ScenarioFailed(
-                f"{broken.promise}: {broken.reason} (at {broken.t_ns / 1e9:.3f} s, seed {self.seed})"
-            )
+            raise ScenarioFailed(f"{broken.promise}: {broken.reason} (at {broken.t_ns / 1e9:.3f} s, seed {self.seed})")
 
     def _alarm(self) -> bool:
         return self.watch.broken is not None
@@ -312,8 +310,7 @@ class Stage(Targets):
         return made
 
     def forget(self, node: str) -> None:
-        """A node has left, so its faults and those of its links have ended. A new one with its name has none of them.
-        """
+        """A node has left, so its faults and those of its links have ended. A new one with its name has none of them."""
 
     def new_number(self) -> int:
         self._count += 1

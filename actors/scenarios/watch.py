@@ -265,9 +265,7 @@ class Watch:
         emits an event holds the lock of the event log and waits for this one, so emitting an event here could cause a
         deadlock."""
         promise, reason = (
-            (error.promise, error.reason)
-            if isinstance(error, PromiseBroken)
-            else (type(error).__name__, str(error))
+            (error.promise, error.reason) if isinstance(error, PromiseBroken) else (type(error).__name__, str(error))
         )
         with self._lock:
             if self.broken is not None:

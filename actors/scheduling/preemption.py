@@ -42,8 +42,7 @@ stop."""
 
 
 class _Choice(msgspec.Struct, frozen=True):
-    """The tasks that have to stop for one replica on the node. `rank` orders the choices, and the lowest is the best.
-    """
+    """The tasks that have to stop for one replica on the node. `rank` orders the choices, and the lowest is the best."""
 
     node: int
     victims: tuple[int, ...]
@@ -171,9 +170,7 @@ class _Preemption:
         for number in sorted({self._tasks[task].service: None for task in victims}):
             ids = np.array(sorted(task for task in victims if self._tasks[task].service == number))
             retires = pack(collect(ids), REPORT)
-            parts.append(
-                ServicePlan(service=self.lower[number].name, retires=retires, preempted_by=self.record.name)
-            )
+            parts.append(ServicePlan(service=self.lower[number].name, retires=retires, preempted_by=self.record.name))
         return parts
 
     def _slots_for(self, wanted: Ints, victims: Sequence[int]) -> Room:

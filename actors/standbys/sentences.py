@@ -35,9 +35,7 @@ def causes(members: Sequence[Member]) -> str:
             nodes.setdefault(doing, []).append(one.node)
         else:
             others[str(one.why or "a host is being chosen")] = None
-    together = [
-        f"{' and '.join(sorted(names))} {_DOINGS[doing][len(names) > 1]}" for doing, names in nodes.items()
-    ]
+    together = [f"{' and '.join(sorted(names))} {_DOINGS[doing][len(names) > 1]}" for doing, names in nodes.items()]
     return ", and ".join([*together, *others])
 
 
@@ -66,11 +64,7 @@ def why_drain_waits(database: Condition, node: str, drained: Collection[str]) ->
     if primary.node == node:
         once = f"{name} hands its primary over once both standbys stream: {why}"
         return once if why else f"{name} is handing its primary over"
-    return (
-        ""
-        if database.survives([node])
-        else f"{name} needs its standby here: {why or 'it has only just begun'}"
-    )
+    return "" if database.survives([node]) else f"{name} needs its standby here: {why or 'it has only just begun'}"
 
 
 def after_drain(database: Condition, nodes: Collection[str]) -> str:
@@ -83,9 +77,7 @@ def after_drain(database: Condition, nodes: Collection[str]) -> str:
     if primary is None or primary.node not in nodes:
         return "its standby stays with its data"
     why = causes(database.missing_standbys)
-    return "its primary is handed over, and stays as a standby" + (
-        f", once both standbys stream: {why}" if why else ""
-    )
+    return "its primary is handed over, and stays as a standby" + (f", once both standbys stream: {why}" if why else "")
 
 
 def after_loss(database: Condition, nodes: Collection[str]) -> str:

@@ -95,10 +95,7 @@ def condition_of(state: ClusterState, watch: Watch, now_ms: int, cluster_ms: int
     database, group = watch.database, watch.database.group
     tasks, obstacles = state.desired_tasks(database.service), state.member_obstacles(database.service)
     by_member = {task.slot - 1: task for task in tasks}
-    members = [
-        _member(state, watch, i, by_member.get(i), obstacles.get(i), now_ms, silent)
-        for i in range(MEMBERS)
-    ]
+    members = [_member(state, watch, i, by_member.get(i), obstacles.get(i), now_ms, silent) for i in range(MEMBERS)]
     primary = None if group.primary is None else watch.report(group.primary, now_ms)
     serves = primary is not None and primary.commits and primary.said.epoch == group.epoch
     lags = dict(primary.lags) if primary is not None and serves else {}
@@ -107,9 +104,7 @@ def condition_of(state: ClusterState, watch: Watch, now_ms: int, cluster_ms: int
     is_unheard = group.primary is not None and primary is None
     is_served = (serves and (group.epoch == 0 or bool(lags) or streams)) or (is_unheard and streams)
     members = [replace(one, lag_bytes=lags.get(i)) for i, one in enumerate(members)]
-    is_recent = cluster_ms - tasks.last_change_ms(0) < STARTS_MS or bool(
-        tasks.before(TaskState.STARTING)
-    )
+    is_recent = cluster_ms - tasks.last_change_ms(0) < STARTS_MS or bool(tasks.before(TaskState.STARTING))
     return Condition(
         service=database.service,
         volume=database.volume,
@@ -135,13 +130,7 @@ def _member(
 ) -> Member:
     table, database = state.node_table(), watch.database
     engine, record = database.engines[member], state.service(database.service)
-    there = (
-        [table.records[task.node]]
-        if task is not None
-        else []
-        if engine is None
-        else table.with_engine(engine)
-    )
+    there = [table.records[task.node]] if task is not None else [] if engine is None else table.with_engine(engine)
     node = next((one for one in there if one.status == "ready"), there[0] if there else None)
     found = Member(
         slot=member + 1,

@@ -219,9 +219,7 @@ class Watch:
             status = self.status(member, now_ms)
             if status is not None and status.report is not None and status.silent_ms < HANGS_MS:
                 said = status.report.said
-                states[member] = (
-                    said if status.report.group == self.database.id else MemberState(said.disk, 0, "empty")
-                )
+                states[member] = said if status.report.group == self.database.id else MemberState(said.disk, 0, "empty")
         return states
 
     def _has_failed(self, primary: int, now_ms: int, *, is_paused: bool) -> bool:
@@ -248,9 +246,7 @@ class Watch:
     def _hands_over(self, primary: int, leaving: Collection[int], now_ms: int) -> bool:
         member, at_ms = self._handed_over
         has_just_tried = member == primary and now_ms - at_ms < HAND_OVER_AGAIN_MS
-        return (
-            primary in leaving and len(leaving) < MEMBERS and not has_just_tried and self.is_complete(now_ms)
-        )
+        return primary in leaving and len(leaving) < MEMBERS and not has_just_tried and self.is_complete(now_ms)
 
     def orders(self, now_ms: int) -> dict[int, MemberOrder]:
         """By member. One that is missing keeps its last order."""

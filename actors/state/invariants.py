@@ -78,9 +78,7 @@ def _check_indexes(tables: ClusterTables) -> None:
     t = tables.tasks
     for service in tables.services.all.values():
         found = t.of_service(service.number).rows
-        assert np.array_equal(found, np.flatnonzero(t.service == service.number)), (
-            f"{service.name}: tasks not found"
-        )
+        assert np.array_equal(found, np.flatnonzero(t.service == service.number)), f"{service.name}: tasks not found"
     for node in tables.nodes.records:
         found = t.of_node(node.number).rows
         assert np.array_equal(found, np.flatnonzero(t.node == node.number)), f"{node.name}: tasks not found"

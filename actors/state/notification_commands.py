@@ -108,12 +108,8 @@ def take_delivery(tables: ClusterTables, change: Change, command: c.ReportDelive
     if known is None:
         return Outcome(duplicate=True)
     receivers = [replace(one, problem=command.problem) if one is known else one for one in notifying.receivers]
-    waiting = [
-        _without(one, command.receiver) if one.id == command.notification else one for one in notifying.waiting
-    ]
-    after = replace(
-        notifying, receivers=tuple(receivers), waiting=tuple([one for one in waiting if one.receivers])
-    )
+    waiting = [_without(one, command.receiver) if one.id == command.notification else one for one in notifying.waiting]
+    after = replace(notifying, receivers=tuple(receivers), waiting=tuple([one for one in waiting if one.receivers]))
     if after == notifying:
         return Outcome(duplicate=True)
     tables.notifying = after

@@ -71,9 +71,7 @@ def keep_one_host(
     lost = sorted(awaited | left.keys())
     volumes.places = {name: Volume(name=name, engines=(LOST,), is_used=True, is_chosen=True) for name in lost}
     state._tables.give_up(tasks_with(state._tables, *lost).desired())
-    state._tables.backups = {
-        name: _to_be_listed(record, state.rules) for name, record in state._tables.backups.items()
-    }
+    state._tables.backups = {name: _to_be_listed(record, state.rules) for name, record in state._tables.backups.items()}
     volumes.pools.clear()
     volumes.found.clear()
     volumes.directories.clear()
@@ -136,8 +134,7 @@ def move_repository(state: ClusterState, former: str, current: VolumeBackup) -> 
 
     def move_backups(spec: ServiceSpec) -> ServiceSpec:
         backups = [
-            msgspec.structs.replace(backup, **access) if backup.is_in(former) else backup
-            for backup in spec.backups
+            msgspec.structs.replace(backup, **access) if backup.is_in(former) else backup for backup in spec.backups
         ]
         return msgspec.structs.replace(spec, backups=tuple(backups))
 

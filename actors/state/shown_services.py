@@ -58,9 +58,4 @@ class ShownServices:
 
 
 def _is_current(shown: _Shown | None, around: tuple[object, ...], call: QueuedCall | None) -> bool:
-    return (
-        shown is not None
-        and shown[0] == around
-        and shown[1] is call
-        and (call is None or shown[2] == call.status)
-    )
+    return shown is not None and shown[0] == around and shown[1] is call and (call is None or shown[2] == call.status)

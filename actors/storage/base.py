@@ -15,7 +15,7 @@ MEND_NODE = (
 """What to do about the damaged storage of a cluster's node."""
 
 MEND_MEMBER = (
-    "{node} does not participate until it is replaced: replace(\"{node}\") starts it without data, and the others send "
+    '{node} does not participate until it is replaced: replace("{node}") starts it without data, and the others send '
     "it the state; if most members are damaged, the agreed state is lost"
 )
 """What to do about the damaged storage of a `Replicated`'s member."""

@@ -52,9 +52,7 @@ class Cipher:
     def check(self, id: str, file: Path) -> None:
         """Raise StorageBroken if it does not have the key with which the file is encrypted."""
         if id not in self._ciphers:
-            raise StorageBroken(
-                f"{file} is encrypted with the key {id}; add this key to the file that KEY_FILE names"
-            )
+            raise StorageBroken(f"{file} is encrypted with the key {id}; add this key to the file that KEY_FILE names")
 
     def encrypt(self, data: bytes, place: bytes) -> bytes:
         """With the newest key. `data` must not be empty."""

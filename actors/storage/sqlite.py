@@ -219,9 +219,7 @@ class SqliteStorage:
             self._put_snapshot(database, snapshot)
             if not self._holds(database, snapshot.index, snapshot.term):
                 database.execute("DELETE FROM log")
-                base = _Base(
-                    first_index=snapshot.index + 1, base_term=snapshot.term, membership=snapshot.membership
-                )
+                base = _Base(first_index=snapshot.index + 1, base_term=snapshot.term, membership=snapshot.membership)
                 last = snapshot.index
             elif keep_from > base.first_index:
                 base = self._forget_below(database, keep_from)
@@ -292,9 +290,7 @@ class SqliteStorage:
         return row is not None and bool(row[0] == term)
 
     def _forget_below(self, database: sqlite3.Connection, keep_from: int) -> _Base:
-        rows = database.execute(
-            "SELECT term, payload FROM log WHERE idx < ? ORDER BY idx", (keep_from,)
-        ).fetchall()
+        rows = database.execute("SELECT term, payload FROM log WHERE idx < ? ORDER BY idx", (keep_from,)).fetchall()
         base = _Base(
             first_index=keep_from,
             base_term=rows[-1][0],
@@ -311,9 +307,7 @@ class SqliteStorage:
         if self._cipher is not None:
             encrypt = self._cipher.encrypt
             payloads = [
-                payload
-                if payload[:1] in (b"", b"\x00")
-                else _ENCRYPTED + encrypt(payload, _HEAD.pack(index, term))
+                payload if payload[:1] in (b"", b"\x00") else _ENCRYPTED + encrypt(payload, _HEAD.pack(index, term))
                 for index, (term, payload) in enumerate(zip(terms, payloads, strict=True), first)
             ]
         rows = _rows(first, terms, payloads)
@@ -426,9 +420,7 @@ class SqliteStorage:
         if self._initial is None:
             raise self._damaged("the file is empty")
         initial = self._initial
-        base = _Base(
-            first_index=initial.first_index, base_term=initial.base_term, membership=initial.membership
-        )
+        base = _Base(first_index=initial.first_index, base_term=initial.base_term, membership=initial.membership)
         database.execute("BEGIN IMMEDIATE")
         database.execute(f"PRAGMA application_id = {APPLICATION}")
         database.execute(f"PRAGMA user_version = {FORMAT if self._cipher is None else ENCRYPTED_FORMAT}")
@@ -507,9 +499,7 @@ class SqliteStorage:
             raise self._damaged(f"its snapshot is missing from byte {at} on")
         return b"".join(found)[start - first : end - first]
 
-    def _read_log(
-        self, database: sqlite3.Connection, first_index: int
-    ) -> tuple[tuple[int, ...], tuple[bytes, ...]]:
+    def _read_log(self, database: sqlite3.Connection, first_index: int) -> tuple[tuple[int, ...], tuple[bytes, ...]]:
         rows = database.execute("SELECT idx, term, payload, crc FROM log ORDER BY idx").fetchall()
         for expected, (index, term, payload, crc) in enumerate(rows, first_index):
             if index != expected:

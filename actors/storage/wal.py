@@ -34,9 +34,7 @@ def check_wal(database: Path) -> None:
     except FileNotFoundError:
         return
     if len(content) > HEADER and _lost_transactions(content):
-        raise StorageDamaged(
-            f"{path} is damaged before its end: what was written after the damage would be lost"
-        )
+        raise StorageDamaged(f"{path} is damaged before its end: what was written after the damage would be lost")
 
 
 def _lost_transactions(content: bytes) -> bool:
@@ -78,18 +76,14 @@ def _is_header_sound(header: bytes, is_big: bool) -> bool:
     return tuple(sums.tolist()) == struct.unpack(">2I", header[24:32])
 
 
-def _sound_frames(
-    frames: npt.NDArray[np.uint8], heads: Words, content: bytes, is_big: bool
-) -> npt.NDArray[np.bool_]:
+def _sound_frames(frames: npt.NDArray[np.uint8], heads: Words, content: bytes, is_big: bool) -> npt.NDArray[np.bool_]:
     """Whether each frame's checksum is valid, given the one in the previous frame.
 
     The checksums are linear, so that of a frame is its own plus a multiple of the previous one. This allows checking
     all frames at once.
     """
     order = ">u4" if is_big else "<u4"
-    words = (
-        np.concatenate((frames[:, :8], frames[:, FRAME_HEADER:]), axis=1).copy().view(order).astype(np.uint32)
-    )
+    words = np.concatenate((frames[:, :8], frames[:, FRAME_HEADER:]), axis=1).copy().view(order).astype(np.uint32)
     claimed = heads[:, 4:6]
     before = np.concatenate((np.frombuffer(content, ">u4", 2, 24).astype(np.uint32)[None, :], claimed[:-1]))
     return np.asarray((_sums(words, before) == claimed).all(axis=1))

@@ -247,9 +247,7 @@ class Context(ABC):
         **data: Any,
     ) -> None:
         """Add an event to the event log. Messages that are sent afterwards have it as their cause."""
-        self.cause = self.system.events.emit(
-            kind, cluster=cluster, node=node, term=term, cause=self.cause, **data
-        )
+        self.cause = self.system.events.emit(kind, cluster=cluster, node=node, term=term, cause=self.cause, **data)
 
     # -- the state of this actor
 

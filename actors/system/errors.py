@@ -1,14 +1,14 @@
 """The exceptions of the actor system.
 
-    ActorError
-    ├── NameTaken       spawn: another actor has this name
-    ├── NoSuchActor     ask, stop, spawn under a parent: no actor has this name
-    ├── MailboxFull     ask: too many messages are waiting
-    ├── AskTimeout      ask: no answer in time (also a TimeoutError)
-    ├── ActorCrashed    ask: the actor crashed before it answered
-    ├── AskInHandler    waiting inside a handler: a bug in the program, on both clocks
-    │   └── Deadlock    Pykka actors wait for each other in virtual time
-    └── SystemClosed    the system has been closed
+ActorError
+├── NameTaken       spawn: another actor has this name
+├── NoSuchActor     ask, stop, spawn under a parent: no actor has this name
+├── MailboxFull     ask: too many messages are waiting
+├── AskTimeout      ask: no answer in time (also a TimeoutError)
+├── ActorCrashed    ask: the actor crashed before it answered
+├── AskInHandler    waiting inside a handler: a bug in the program, on both clocks
+│   └── Deadlock    Pykka actors wait for each other in virtual time
+└── SystemClosed    the system has been closed
 """
 
 from __future__ import annotations
@@ -46,9 +46,7 @@ class MailboxFull(ActorError):
     """The actor has too many waiting messages. Try again later."""
 
     def __init__(self, name: str, capacity: int) -> None:
-        super().__init__(
-            f"{name!r} has {capacity} messages waiting, which is the maximum; try again in a moment"
-        )
+        super().__init__(f"{name!r} has {capacity} messages waiting, which is the maximum; try again in a moment")
         self.name = name
         self.capacity = capacity
 

@@ -48,9 +48,7 @@ class Supervision(ABC):
         """An item was added to the cell's mailbox: make sure that the cell is processed."""
 
     @abstractmethod
-    def _post_control(
-        self, cell: Cell, control: Control, message: Any = None, *, first: bool = False
-    ) -> None:
+    def _post_control(self, cell: Cell, control: Control, message: Any = None, *, first: bool = False) -> None:
         """Queue a control message, even if the mailbox is full."""
 
     @abstractmethod

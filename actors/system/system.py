@@ -361,9 +361,7 @@ class System(Supervision):
         self._refuse_if_closed()
         with self._lock:
             parent = self._check_place(name, parent_name)
-            cell = Cell(
-                name, self._started, cls, args, kwargs, restart, parent, cls.intake is not Actor.intake
-            )
+            cell = Cell(name, self._started, cls, args, kwargs, restart, parent, cls.intake is not Actor.intake)
             cell.incarnation = self._last_incarnations.get(name, 0)
             self._started += 1
         self._prepare(cell)
@@ -427,9 +425,7 @@ class System(Supervision):
 
     # -- putting messages into mailboxes
 
-    def _deliver_to(
-        self, to: str, message: Any, origin: Origin, cause: int | None, from_intake: bool = False
-    ) -> None:
+    def _deliver_to(self, to: str, message: Any, origin: Origin, cause: int | None, from_intake: bool = False) -> None:
         """Deliver a message in the general case: intake, limits, dead letters."""
         cell = self._cells.get(to)
         if cell is None or cell.refuses:
@@ -506,9 +502,7 @@ class System(Supervision):
         self._dead_letter("mailbox-full", cell.name, item[0])
         return True
 
-    def _post_control(
-        self, cell: Cell, control: Control, message: Any = None, *, first: bool = False
-    ) -> None:
+    def _post_control(self, cell: Cell, control: Control, message: Any = None, *, first: bool = False) -> None:
         """Queue a control message, regardless of the limit."""
         item: Item = (message, None, None, control)
         if first:
@@ -518,8 +512,7 @@ class System(Supervision):
         self._wake(cell)
 
     def _post_ask(self, name: str, message: Any) -> Promise:
-        """Queue a message from outside of actors, whose answer resolves the promise. Raises NoSuchActor, MailboxFull.
-        """
+        """Queue a message from outside of actors, whose answer resolves the promise. Raises NoSuchActor, MailboxFull."""
         self._refuse_if_closed()
         cell = self._cells.get(name)
         if cell is None:

@@ -69,9 +69,7 @@ class Probe:
     def expect_nothing(self, for_s: float) -> None:
         """Let time pass. Raises AssertionError if a message arrives that `expect` has not covered."""
         if self.wait_for(lambda: self._read < len(self._received), for_s):
-            raise AssertionError(
-                f"{self.name} got {self._received[self._read]!r}, and should have got nothing"
-            )
+            raise AssertionError(f"{self.name} got {self._received[self._read]!r}, and should have got nothing")
 
     def wait_for(self, predicate: Callable[[], bool], within_s: float) -> bool:
         """Whether `predicate` becomes true in time. Evaluated after every message in virtual time, and after this

@@ -445,8 +445,7 @@ class Virtual(System):
             item = mailbox.popleft()
             message, _, cause, via = item
             if cell.bound < 0 or (
-                via is not None
-                and not (type(via) is Timer and via.is_waiting and via.incarnation == cell.incarnation)
+                via is not None and not (type(via) is Timer and via.is_waiting and via.incarnation == cell.incarnation)
             ):
                 if cell.stack is not None:  # the start of the first Pykka actor
                     mailbox.appendleft(item)

@@ -40,7 +40,5 @@ def split(address: str) -> tuple[str, int]:
     """Split HOST:PORT. Raises InvalidRequest."""
     found = _ADDRESS.fullmatch(address)
     if found is None or not 1 <= int(found[2]) <= 65535:
-        raise InvalidRequest(
-            f"{address!r} is not an address of the form HOST:PORT", hint="for example 10.0.0.1:4321"
-        )
+        raise InvalidRequest(f"{address!r} is not an address of the form HOST:PORT", hint="for example 10.0.0.1:4321")
     return found[1].strip("[]"), int(found[2])

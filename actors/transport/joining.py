@@ -30,11 +30,7 @@ VERSION = "RY1"
 ASK_AGAIN_MS = 250
 KEY_BYTES = 32
 ID = re.compile("[0-9a-f]{8}")
-REFUSED = (
-    zmq.EVENT_HANDSHAKE_FAILED_AUTH
-    | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
-    | zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL
-)
+REFUSED = zmq.EVENT_HANDSHAKE_FAILED_AUTH | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL | zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL
 SILENCE_S = 5.0
 """A host that does not respond for this long is reported as unreachable."""
 
@@ -101,9 +97,7 @@ def guests(secret: str, version: str, answer: Callable[[HostRecord], JoinAnswer]
                 JoinAnswer(status="incompatible", reason=f"it runs Raftyard {version} ({error})")
             )
         if Hello(version).problem(Hello.read(request.hello)):
-            return msgspec.json.encode(
-                JoinAnswer(status="incompatible", reason=f"it runs Raftyard {version}")
-            )
+            return msgspec.json.encode(JoinAnswer(status="incompatible", reason=f"it runs Raftyard {version}"))
         try:
             split(request.host.address)
             if ID.fullmatch(request.host.id) is None:
@@ -169,9 +163,7 @@ def _ask(
             raise CannotJoin(f"{address} is unreachable: no answer within {SILENCE_S:g} s", hint=hint)
         if monotonic() - began > within_s:
             hint = "most of its hosts must be running; then run this command again"
-            raise CannotJoin(
-                f"the cluster did not decide within {within_s:g} s{said and f': {said}'}", hint=hint
-            )
+            raise CannotJoin(f"the cluster did not decide within {within_s:g} s{said and f': {said}'}", hint=hint)
 
 
 def _check(monitor: zmq.Socket[bytes], address: str) -> None:

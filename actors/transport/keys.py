@@ -24,9 +24,7 @@ class Keys:
                 hint="generate one with python3 -c 'import secrets; print(secrets.token_urlsafe())'",
             )
         # Slow on purpose, and only done once, so that weak secrets are hard to guess.
-        self._root = hashlib.scrypt(
-            secret.encode(), salt=b"raftyard transport 1", n=2**14, r=8, p=1, dklen=32
-        )
+        self._root = hashlib.scrypt(secret.encode(), salt=b"raftyard transport 1", n=2**14, r=8, p=1, dklen=32)
 
     def private(self, address: str) -> bytes:
         """In ZeroMQ's text format."""

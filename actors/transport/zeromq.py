@@ -275,9 +275,7 @@ class ZeroMQ:
             self._count("not-sendable", f"not sent to={to}: {error}")
             return True
         if len(frame) > MAX_FRAME:
-            self._count(
-                "too-long", f"not sent to={to}: {type(message).__name__} has more than {MAX_FRAME} bytes"
-            )
+            self._count("too-long", f"not sent to={to}: {type(message).__name__} has more than {MAX_FRAME} bytes")
             return True
         socket, lock = link
         try:

@@ -102,25 +102,52 @@ class OutputVerbs(HttpClient):
 
     @overload
     def logs(
-        self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
-        until: str | datetime | None = None, previous: bool = False, follow: Literal[False] = False,
+        self,
+        service: str,
+        *,
+        tail: Tail = None,
+        since: str | datetime | None = None,
+        search: str | None = None,
+        until: str | datetime | None = None,
+        previous: bool = False,
+        follow: Literal[False] = False,
     ) -> list[LogLine]: ...
 
     @overload
     def logs(
-        self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
-        until: str | datetime | None = None, follow: Literal[True],
+        self,
+        service: str,
+        *,
+        tail: Tail = None,
+        since: str | datetime | None = None,
+        search: str | None = None,
+        until: str | datetime | None = None,
+        follow: Literal[True],
     ) -> Following[LogLine]: ...
 
     @overload
     def logs(
-        self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
-        until: str | datetime | None = None, previous: bool = False, follow: bool,
+        self,
+        service: str,
+        *,
+        tail: Tail = None,
+        since: str | datetime | None = None,
+        search: str | None = None,
+        until: str | datetime | None = None,
+        previous: bool = False,
+        follow: bool,
     ) -> Iterable[LogLine]: ...
 
     def logs(
-        self, service: str, *, tail: Tail = None, since: str | datetime | None = None, search: str | None = None,
-        until: str | datetime | None = None, previous: bool = False, follow: bool = False,
+        self,
+        service: str,
+        *,
+        tail: Tail = None,
+        since: str | datetime | None = None,
+        search: str | None = None,
+        until: str | datetime | None = None,
+        previous: bool = False,
+        follow: bool = False,
     ) -> Iterable[LogLine]:
         """Return the last `tail` lines of each replica of a service, or of one replica, such as `web.2`. The default is
         1,000, or "all" with `search`, `since` or `until`, which are durations or times. What is missing is logged as a
@@ -138,21 +165,42 @@ class OutputVerbs(HttpClient):
 
     @overload
     def requests(
-        self, service: str | None = None, *, stack: str | None = None, errors: bool = False, tail: Tail = None,
-        since: str | datetime | None = None, until: str | datetime | None = None, search: str | None = None,
+        self,
+        service: str | None = None,
+        *,
+        stack: str | None = None,
+        errors: bool = False,
+        tail: Tail = None,
+        since: str | datetime | None = None,
+        until: str | datetime | None = None,
+        search: str | None = None,
         follow: Literal[False] = False,
     ) -> list[RequestLine]: ...
 
     @overload
     def requests(
-        self, service: str | None = None, *, stack: str | None = None, errors: bool = False, tail: Tail = None,
-        since: str | datetime | None = None, until: str | datetime | None = None, search: str | None = None,
+        self,
+        service: str | None = None,
+        *,
+        stack: str | None = None,
+        errors: bool = False,
+        tail: Tail = None,
+        since: str | datetime | None = None,
+        until: str | datetime | None = None,
+        search: str | None = None,
         follow: Literal[True],
     ) -> Following[RequestLine]: ...
 
     def requests(
-        self, service: str | None = None, *, stack: str | None = None, errors: bool = False, tail: Tail = None,
-        since: str | datetime | None = None, until: str | datetime | None = None, search: str | None = None,
+        self,
+        service: str | None = None,
+        *,
+        stack: str | None = None,
+        errors: bool = False,
+        tail: Tail = None,
+        since: str | datetime | None = None,
+        until: str | datetime | None = None,
+        search: str | None = None,
         follow: bool = False,
     ) -> Iterable[RequestLine]:
         """Return the requests to the domains of a service, a replica such as `web.2`, a stack, or the whole cluster.
@@ -254,21 +302,42 @@ class OutputVerbs(HttpClient):
 
     @overload
     def exec(
-        self, replica: str, command: str | Sequence[str], *, input: str | bytes | None = None,
-        env: Mapping[str, str] | None = None, user: str = "", working_dir: str = "", within: Within = None,
+        self,
+        replica: str,
+        command: str | Sequence[str],
+        *,
+        input: str | bytes | None = None,
+        env: Mapping[str, str] | None = None,
+        user: str = "",
+        working_dir: str = "",
+        within: Within = None,
         follow: Literal[False] = False,
     ) -> CommandResult: ...
 
     @overload
     def exec(
-        self, replica: str, command: str | Sequence[str], *, input: str | bytes | None = None,
-        env: Mapping[str, str] | None = None, user: str = "", working_dir: str = "", within: Within = None,
+        self,
+        replica: str,
+        command: str | Sequence[str],
+        *,
+        input: str | bytes | None = None,
+        env: Mapping[str, str] | None = None,
+        user: str = "",
+        working_dir: str = "",
+        within: Within = None,
         follow: Literal[True],
     ) -> Following[CommandOutput]: ...
 
     def exec(
-        self, replica: str, command: str | Sequence[str], *, input: str | bytes | None = None,
-        env: Mapping[str, str] | None = None, user: str = "", working_dir: str = "", within: Within = None,
+        self,
+        replica: str,
+        command: str | Sequence[str],
+        *,
+        input: str | bytes | None = None,
+        env: Mapping[str, str] | None = None,
+        user: str = "",
+        working_dir: str = "",
+        within: Within = None,
         follow: bool = False,
     ) -> CommandResult | Following[CommandOutput]:
         """Run a command, without a shell, in a replica such as `web.2`, or in any running replica of a service.

@@ -53,9 +53,7 @@ def received_certificate(url: str, timeout_s: float) -> tuple[bytes, HTTPSConnec
     parts = urlsplit(url)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    connection = Connection(
-        parts.hostname or "", parts.port or HTTPS_PORT, timeout=timeout_s, context=context
-    )
+    connection = Connection(parts.hostname or "", parts.port or HTTPS_PORT, timeout=timeout_s, context=context)
     connection.connect()
     return connection.sock.getpeercert(binary_form=True) or b"", connection
 

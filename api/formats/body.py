@@ -255,14 +255,10 @@ def _links(row: dict[str, Any], path: str = "$") -> LinkRow:
     for peer, state in row.items():
         # True == 1, but a link must be 0 or 1.
         if state not in (0, 1) or not isinstance(state, int) or isinstance(state, bool):
-            raise invalid(
-                at_key(path, peer), f"expected 0 or 1, got {_kind(state)}", "0 cuts a link, 1 restores it"
-            )
+            raise invalid(at_key(path, peer), f"expected 0 or 1, got {_kind(state)}", "0 cuts a link, 1 restores it")
         address = canonical_address(peer)
         if checked.setdefault(address, state) != state:
-            raise invalid(
-                at_key(path, peer), f"{address} is given twice, as 0 and as 1", "list each node once"
-            )
+            raise invalid(at_key(path, peer), f"{address} is given twice, as 0 and as 1", "list each node once")
     return checked
 
 

@@ -73,9 +73,7 @@ def add_problem_handlers(app: falcon.App[Request, Response], paths: Iterable[str
     closest."""
     templates = tuple(paths)
 
-    def on_unknown_path(
-        req: Request, resp: Response, _error: falcon.HTTPError, _params: dict[str, Any]
-    ) -> None:
+    def on_unknown_path(req: Request, resp: Response, _error: falcon.HTTPError, _params: dict[str, Any]) -> None:
         _write(req, resp, _unknown_path(req.path, templates))
 
     app.add_error_handler(Exception, _on_crash)
@@ -102,9 +100,7 @@ def _on_crash(req: Request, resp: Response, error: Exception, _params: dict[str,
 
 def _on_http_error(req: Request, resp: Response, error: falcon.HTTPError, _params: dict[str, Any]) -> None:
     """Errors of Falcon itself, such as for a URL that is too long."""
-    problem = Problem(
-        error.description or error.title or "", code="refused", headers=dict(error.headers or {})
-    )
+    problem = Problem(error.description or error.title or "", code="refused", headers=dict(error.headers or {}))
     problem.status = error.status_code
     problem.title = HTTPStatus(error.status_code).phrase
     _write(req, resp, problem)
@@ -126,6 +122,4 @@ def _unknown_path(path: str, templates: tuple[str, ...]) -> NotFound:
 def _filled(template: list[str], parts: list[str]) -> str:
     """`/clusters/{cluster}/stats` with the requested cluster, so that only the misspelt word differs."""
     wanted = parts + template[len(parts) :]
-    return "/".join(
-        asked if known.startswith("{") else known for known, asked in zip(template, wanted, strict=False)
-    )
+    return "/".join(asked if known.startswith("{") else known for known, asked in zip(template, wanted, strict=False))

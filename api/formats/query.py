@@ -77,20 +77,14 @@ def check_names(req: Request, known: Collection[str]) -> None:
     """Reject parameters that the route does not support. Otherwise, a typo would have no effect and no error."""
     for name in req.params:
         if name not in known:
-            raise Malformed(
-                f"unknown query parameter {name}", _suggest(name, known), code="unknown-parameter"
-            )
+            raise Malformed(f"unknown query parameter {name}", _suggest(name, known), code="unknown-parameter")
 
 
 def seconds(text: str, name: str) -> float:
     """Parse `5s`, `500ms` or `1.5m` as seconds."""
     length_ns = duration_ns(text)
     if length_ns is None:
-        hint = (
-            f"add a unit: {name}={text}s"
-            if WHOLE.fullmatch(text)
-            else f"for example {name}=5s, {name}=500ms"
-        )
+        hint = f"add a unit: {name}={text}s" if WHOLE.fullmatch(text) else f"for example {name}=5s, {name}=500ms"
         raise Malformed(f"{name}={text} is not a duration", hint, code="duration")
     return length_ns / NS_PER_S
 

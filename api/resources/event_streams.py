@@ -138,9 +138,7 @@ class Watchers:
     def check_room(self) -> None:
         """Raises Unavailable if there are too many."""
         if len(self._watching) >= MAX_WATCHERS:
-            raise Unavailable(
-                f"{MAX_WATCHERS} clients already wait for events", "close some of them", retry_after_s=5
-            )
+            raise Unavailable(f"{MAX_WATCHERS} clients already wait for events", "close some of them", retry_after_s=5)
 
     def add(self, watcher: Watcher) -> None:
         with self._lock:
@@ -281,9 +279,7 @@ class EventStream(Watcher):
 class EventQuery(Watcher):
     """Sends a single response with the events after `since`, or an empty one after `wait_s`."""
 
-    def __init__(
-        self, watchers: Watchers, wanted: EventFilter, since: int, limit: int, wait_s: float
-    ) -> None:
+    def __init__(self, watchers: Watchers, wanted: EventFilter, since: int, limit: int, wait_s: float) -> None:
         super().__init__(watchers, wanted, since)
         self._limit = limit
         self._until = watchers.now() + wait_s

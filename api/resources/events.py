@@ -45,9 +45,7 @@ class EventsResource(Resource):
         since = last_seq if asked.since is None else asked.since
         resp.stream = EventQuery(self._watchers, wanted, since, asked.limit, asked.wait_s)
 
-    def _stream(
-        self, req: Request, resp: Response, asked: EventRange, wanted: EventFilter, last_seq: int
-    ) -> None:
+    def _stream(self, req: Request, resp: Response, asked: EventRange, wanted: EventFilter, last_seq: int) -> None:
         if asked.wait_s is not None:
             raise Malformed("a stream does not support wait", "omit wait, or do not accept text/event-stream")
         self._watchers.check_room()

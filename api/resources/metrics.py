@@ -77,9 +77,7 @@ class _Collector:
             for result, many in zip(("success", "failure"), exits.get(one.name, (0, 0)), strict=True)
             if many or result == "failure"  # A count from 0 shows the first failure.
         ]
-        text = (
-            "Replicas that exited on their own. They are restarted according to the restart policy."
-        )
+        text = "Replicas that exited on their own. They are restarted according to the restart policy."
         yield _counter("service_exits", text, (*SERVICE, "result"), exited)
         for name, text in {
             "replicas": "Replicas that should run, by state.",
@@ -130,14 +128,10 @@ class _Collector:
             for cluster in self._host.clusters
             for one in cluster["ports"]
         ]
-        for (name, text), field in zip(
-            OF_PORTS.items(), ("connections", "unserved", "received", "sent"), strict=True
-        ):
+        for (name, text), field in zip(OF_PORTS.items(), ("connections", "unserved", "received", "sent"), strict=True):
             yield _counter(f"port_{name}", text, PORT, [(labels, one[field]) for labels, one in ports])
         answers = [((*labels, code), many) for labels, one in ports for code, many in one["answers"].items()]
-        yield _counter(
-            "port_responses", "HTTP responses, by status class.", (*PORT, "code"), answers
-        )
+        yield _counter("port_responses", "HTTP responses, by status class.", (*PORT, "code"), answers)
         took = core.HistogramMetricFamily(
             "raftyard_port_response_seconds",
             "Time from an HTTP request to the start of its response.",
@@ -148,9 +142,7 @@ class _Collector:
         yield took
 
     def _raft(self) -> Iterator[core.Metric]:
-        members = [
-            ((one["id"], member["node"]), member) for one in self._host.clusters for member in one["members"]
-        ]
+        members = [((one["id"], member["node"]), member) for one in self._host.clusters for member in one["members"]]
         for name, text in OF_RAFT.items():
             yield _gauge(f"raft_{name}", text, NODE, [(labels, member[name]) for labels, member in members])
         roles = [((*labels, role), member["role"] == role) for labels, member in members for role in ROLES]

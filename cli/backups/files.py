@@ -100,9 +100,7 @@ def backup(folder: Path, file: Path, cipher: Cipher | None = None) -> str:
     except (OSError, sqlite3.Error, StorageBroken) as error:
         raise CannotCopy(f"no backup was made: {error}") from error
     entries = sum(len(log.terms) or log.first_index - 1 for _, log in copies)
-    said = (
-        f"{file}: {counted(len(copies), 'cluster')}, {entries} entries; restore it with: raftyard restore {file}"
-    )
+    said = f"{file}: {counted(len(copies), 'cluster')}, {entries} entries; restore it with: raftyard restore {file}"
     if cipher is not None:
         said += f"\nit is encrypted, and cannot be restored without the key {cipher.id} in KEY_FILE"
     return "\n".join((*notes, said))
@@ -232,9 +230,7 @@ def write_clusters(copies: list[Copy], folder: Path, cipher: Cipher | None, *, i
     try:
         try:
             if data.clusters():
-                raise CannotCopy(
-                    f"{folder} already contains clusters; specify an empty directory with --data"
-                )
+                raise CannotCopy(f"{folder} already contains clusters; specify an empty directory with --data")
             if is_https_only:
                 plain_http.mark(folder)
             # Cluster 0 last: until it exists, this is not a data directory, and the server refuses to start with it.
@@ -243,9 +239,7 @@ def write_clusters(copies: list[Copy], folder: Path, cipher: Cipher | None, *, i
         finally:
             data.unlock()
     except (OSError, StorageBroken) as error:
-        raise CannotCopy(
-            f"the backup was not restored: {error}; empty the directory before you try again"
-        ) from error
+        raise CannotCopy(f"the backup was not restored: {error}; empty the directory before you try again") from error
 
 
 def _read(file: Path, cipher: Cipher | None = None) -> tuple[_Contents, list[Copy]]:

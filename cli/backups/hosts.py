@@ -70,9 +70,7 @@ class Replay:
         if log.snapshot is not None:
             self._sessions.restore(log.snapshot.data)
             applied = log.snapshot.index
-        for self.last, (self.term, payload) in enumerate(
-            zip(log.terms, log.payloads, strict=True), log.first_index
-        ):
+        for self.last, (self.term, payload) in enumerate(zip(log.terms, log.payloads, strict=True), log.first_index):
             if self.last > applied and is_application(payload):
                 self._sessions.apply(self.last, payload)
 

@@ -80,9 +80,7 @@ class _Cluster:
         )
         for node, member in members.items():
             self.folder.set_aside(node)
-            storage = self.folder.storage(
-                self.id, node, msgspec.structs.replace(log, member=member), self.home.left
-            )
+            storage = self.folder.storage(self.id, node, msgspec.structs.replace(log, member=member), self.home.left)
             storage.load()
             storage.close()
         self.folder.write(msgspec.structs.replace(self.home, counts=()))

@@ -141,9 +141,7 @@ def _output(*formats: str) -> Callable[[_Command], _Command]:
     return add
 
 
-def shown_as(
-    layout: Layout, *, has_addresses: bool = False
-) -> Callable[[Callable[..., Any]], Callable[..., None]]:
+def shown_as(layout: Layout, *, has_addresses: bool = False) -> Callable[[Callable[..., Any]], Callable[..., None]]:
     """Print what the command returns: `results` as a table, anything else as the lines and rows that `layout` returns
     for it. With `has_addresses`, nodes are shown by name, which the response does not contain.
 
@@ -152,9 +150,7 @@ def shown_as(
 
     def add(command: Callable[..., Any]) -> Callable[..., None]:
         @_output("json", "wide", "name")
-        @click.option(
-            "-w", "--watch", is_flag=True, help="Keep the output up to date until q or Ctrl-C is pressed."
-        )
+        @click.option("-w", "--watch", is_flag=True, help="Keep the output up to date until q or Ctrl-C is pressed.")
         @with_client
         @functools.wraps(command)
         def wrapped(client: Client, *arguments: Any, output: str | None, watch: bool, **options: Any) -> None:

@@ -49,9 +49,7 @@ def _inspect(client: Client, name: str | None) -> Answer:
 
 @cluster.command("create")
 @click.argument("name", required=False, metavar="[CLUSTER]")
-@click.option(
-    "--nodes", type=click.IntRange(min=1), default=3, show_default=True, metavar="N", help="Number of nodes."
-)
+@click.option("--nodes", type=click.IntRange(min=1), default=3, show_default=True, metavar="N", help="Number of nodes.")
 @with_client
 def _create(client: Client, name: str | None, nodes: int) -> None:
     """Create a cluster. Without a name, it gets the next free number."""

@@ -42,9 +42,7 @@ def _read_since(_context: click.Context, _option: click.Parameter, text: str | N
 
 
 @click.command("events")
-@click.option(
-    "-f", "--follow", is_flag=True, help="Print new events as they happen, until Ctrl-C is pressed."
-)
+@click.option("-f", "--follow", is_flag=True, help="Print new events as they happen, until Ctrl-C is pressed.")
 @click.option(
     "-n", "--limit", type=click.IntRange(1, PAGE), help=f"Number of lines to print: {_LINES}, or all since a time."
 )

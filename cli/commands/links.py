@@ -24,9 +24,7 @@ LINKS: Table[Answer] = Table(
     Column("Lost", lambda link: sum(n for what, n in link["statistics"].items() if what.startswith("lost"))),
 )
 
-_one_way = click.option(
-    "--one-way", is_flag=True, help="Affect only the direction from the first node to the second."
-)
+_one_way = click.option("--one-way", is_flag=True, help="Affect only the direction from the first node to the second.")
 
 
 @click.group("link", cls=Commands)

@@ -117,9 +117,7 @@ def _begun(name: str, drained: Answer, *, move_volumes: bool) -> str:
     return "; ".join(parts)
 
 
-_capacity = click.option(
-    "--capacity", type=click.IntRange(min=1), metavar="SLOTS", help="Number of slots on the node."
-)
+_capacity = click.option("--capacity", type=click.IntRange(min=1), metavar="SLOTS", help="Number of slots on the node.")
 
 
 @node.command("add")

@@ -76,9 +76,7 @@ def _up(client: Client, sources: Sources, name: str, send: tuple[str, ...], is_j
 @with_pace
 @as_json
 @with_client
-def _drain(
-    client: Client, nodes: tuple[str, ...], max_parallel: int, deadline: float | None, is_json: bool
-) -> None:
+def _drain(client: Client, nodes: tuple[str, ...], max_parallel: int, deadline: float | None, is_json: bool) -> None:
     """Preview draining nodes."""
     asked = {"nodes": list(nodes), "max_parallel": max_parallel, "deadline_s": deadline}
     echo_plan(client, {"drain": asked}, is_json)

@@ -1,5 +1,4 @@
-"""`raftyard replicas`: the containers and processes on this machine, including those of servers that no longer exist.
-"""
+"""`raftyard replicas`: the containers and processes on this machine, including those of servers that no longer exist."""
 
 from __future__ import annotations
 

@@ -27,7 +27,13 @@ from .exec import run_command, with_command_options, without_separator
 
 
 @click.command("run", context_settings={"allow_interspersed_args": False})
-@click.option("--timeout", type=click.IntRange(1), default=300, show_default=True, help="Seconds to wait for the replica to start.")
+@click.option(
+    "--timeout",
+    type=click.IntRange(1),
+    default=300,
+    show_default=True,
+    help="Seconds to wait for the replica to start.",
+)
 @click.option("--entrypoint", metavar="COMMAND", help="Replace the entrypoint, and omit the default command.")
 @click.option(
     "--env-from-file",
@@ -38,7 +44,14 @@ from .exec import run_command, with_command_options, without_separator
 )
 @click.option("--no-deps", is_flag=True, help="Do not warn of stopped dependencies. They are never started.")
 @click.option(
-    "--rm", "--remove-orphans", "-q", "--quiet", "--quiet-build", "--quiet-pull", is_flag=True, expose_value=False,
+    "--rm",
+    "--remove-orphans",
+    "-q",
+    "--quiet",
+    "--quiet-build",
+    "--quiet-pull",
+    is_flag=True,
+    expose_value=False,
     hidden=True,
 )
 @with_command_options

@@ -60,14 +60,10 @@ def _to_file(name: str, help: str) -> Callable[[_Command], _Command]:
 
 @scenario.command("run")
 @_FILES
-@click.option(
-    "--seed", type=int, help="Random seed [default: the file's, or a random one, which is printed]."
-)
+@click.option("--seed", type=int, help="Random seed [default: the file's, or a random one, which is printed].")
 @click.option("--clock", type=click.Choice(["virtual", "live"]), help="Clock to run on; overrides the file.")
 @click.option("--seeds", type=click.IntRange(min=1), help="Run N seeds in a row, starting at --seed or 0.")
-@click.option(
-    "--jobs", type=click.IntRange(min=1), help="Number of processes for --seeds [default: one per core]."
-)
+@click.option("--jobs", type=click.IntRange(min=1), help="Number of processes for --seeds [default: one per core].")
 @click.option("--dask", metavar="ADDRESS", help="Run --seeds on a Dask cluster, such as tcp://host:8786.")
 @click.option("--url", "--api", "url", help="Run on an existing cluster, such as http://localhost:8000/clusters/0.")
 @_TOKEN
@@ -84,9 +80,7 @@ def _run(files: tuple[str, ...], **options: Any) -> None:
 
     `raftyard scenario list` shows the built-in ones.
     """
-    reports = {
-        name: options[name] for name in ("events", "html", "trace", "shiviz") if options[name] is not None
-    }
+    reports = {name: options[name] for name in ("events", "html", "trace", "shiviz") if options[name] is not None}
     if options["seeds"] is not None:
         for word in (*reports, *(name for name in ("junit", "url") if options[name] is not None)):
             raise click.UsageError(f"--{word} cannot be used with --seeds")
@@ -215,9 +209,7 @@ def _campaign(scenario: Scenario, options: dict[str, Any]) -> bool:
     with signals_raise():
         try:
             with _executor(options["dask"], options["jobs"]) as executor:
-                campaign = run_campaign(
-                    text, scenario.file, seeds, executor, clock=clock, progress=shown.show
-                )
+                campaign = run_campaign(text, scenario.file, seeds, executor, clock=clock, progress=shown.show)
         except Stopped as stopped:
             shown.end()
             _tell_campaign(f"stopped by {stopped}:", scenario, first, shown.campaign)
@@ -366,9 +358,7 @@ def _timeline(log: Path, page: Path, cluster: str | None) -> None:
     if cluster is None and len(known) > 1 and known[0] != "0":
         raise click.UsageError(f"{log} contains the clusters {', '.join(known)}; select one with --cluster")
     if cluster is not None and cluster not in {event.cluster for event in events}:
-        raise click.UsageError(
-            f"{log} has no events of cluster {cluster!r}; it contains {', '.join(known) or 'none'}"
-        )
+        raise click.UsageError(f"{log} has no events of cluster {cluster!r}; it contains {', '.join(known) or 'none'}")
     of = cluster or main_cluster(events)
     _save(page, _page(of_cluster(events, of), title=log.name))
     others = [one for one in known if one != of]
@@ -378,11 +368,11 @@ def _timeline(log: Path, page: Path, cluster: str | None) -> None:
 
 @scenario.command("record")
 @click.argument("log", type=click.Path(dir_okay=False, path_type=Path))
-@click.option("--url", "--api", "url", required=True, help="Cluster to record, such as http://localhost:8000/clusters/0.")
-@_TOKEN
 @click.option(
-    "--for", "for_s", type=click.FloatRange(min=0), default=0.0, help="Continue recording for N seconds."
+    "--url", "--api", "url", required=True, help="Cluster to record, such as http://localhost:8000/clusters/0."
 )
+@_TOKEN
+@click.option("--for", "for_s", type=click.FloatRange(min=0), default=0.0, help="Continue recording for N seconds.")
 def _record(log: Path, url: str, token: str | None, for_s: float) -> None:
     """Save the event log of a running server to LOG as JSON lines.
 
@@ -443,9 +433,7 @@ def _list() -> None:
 
 @scenario.command("show")
 @click.argument("name")
-@click.option(
-    "--file", "whole", is_flag=True, help="Print the complete file, as a starting point for your own."
-)
+@click.option("--file", "whole", is_flag=True, help="Print the complete file, as a starting point for your own.")
 def _show(name: str, whole: bool) -> None:
     """Describe a built-in scenario and what to look for."""
     import textwrap

@@ -113,9 +113,7 @@ def _number(port: dict[str, Any]) -> tuple[int, int, str]:
     return port["published"], 0 if port["published"] else _target(port), port.get("protocol", "tcp")
 
 
-version_option = click.option(
-    "--version", type=click.IntRange(min=0), help="Fail unless the service has this version."
-)
+version_option = click.option("--version", type=click.IntRange(min=0), help="Fail unless the service has this version.")
 
 
 def with_change(command: _Command) -> _Command:
@@ -172,9 +170,7 @@ def with_change(command: _Command) -> _Command:
             fields = _patch(patch)
             if isinstance(fields.get("env"), dict) and "env" in changes:
                 changes["env"] = fields["env"] | changes["env"]
-            change = ServiceChange(
-                patch=fields | changes, ports=published, closed=closed, domains=domains, left=left
-            )
+            change = ServiceChange(patch=fields | changes, ports=published, closed=closed, domains=domains, left=left)
         else:
             raise click.UsageError("specify what to change, for example with --image, --env, --publish or --patch")
         return command(*arguments, change=change, **options)

@@ -87,9 +87,7 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
         message = describe(update["message"])
         waiting = "" if "reason" in shown and "standbys" not in shown else update["waiting"]
         replaced = f"{update['replaced']} of {shown['replicas']} replicas replaced"
-        yield "; ".join(
-            filter(None, (f"{update['state'].replace('_', ' ')}: {replaced}", waiting, message))
-        )
+        yield "; ".join(filter(None, (f"{update['state'].replace('_', ' ')}: {replaced}", waiting, message)))
         if update["state"].endswith("paused"):
             if update.get("previous_ran", True):
                 yield f"undo it:  raftyard service rollback {shown['name']}"

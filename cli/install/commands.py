@@ -66,9 +66,7 @@ def install(
     """
     given = pairs(settings)
     if "TOKEN" in given:
-        raise Invalid(
-            f"other users can see options; write TOKEN to {SETTINGS}, and run raftyard install there"
-        )
+        raise Invalid(f"other users can see options; write TOKEN to {SETTINGS}, and run raftyard install there")
     consent: Consent = "yes" if is_sure else "ask" if _has_terminal() else "no"
     if machine is not None:
         add_host(machine, [f"--set={setting}" for setting in settings], consent, is_worker=is_worker)
@@ -86,9 +84,7 @@ def install(
     if consent == "ask":
         given |= _ask_about_certificates(given)
     done = install_here(with_translated_addresses(given), invitation, consent)
-    click.echo(
-        f"Raftyard {'runs' if done.has_changed else 'already runs'} at {done.url}, and starts with this machine"
-    )
+    click.echo(f"Raftyard {'runs' if done.has_changed else 'already runs'} at {done.url}, and starts with this machine")
     if invitation is not None:
         return
     click.echo(f"its token: sudo {f'grep TOKEN {SETTINGS}' if done.settings.token else f'cat {DATA}/.token'}")

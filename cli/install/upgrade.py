@@ -44,9 +44,7 @@ def upgrade_hosts(client: Client, user: str | None) -> None:
         if not UNIT.exists():
             raise Failed("the server here was not installed with `raftyard install`; upgrade these hosts yourself")
     if down := [node["id"] for node in client.nodes() if node["status"] == "down"]:
-        raise Failed(
-            f"{', '.join(down)}: down, so the cluster may not work without another host; solve this first"
-        )
+        raise Failed(f"{', '.join(down)}: down, so the cluster may not work without another host; solve this first")
     before = _problems(client)
     for host in hosts:
         click.echo(f"{_address(host)}: preparing Raftyard {build_version()}")
@@ -94,9 +92,7 @@ def _replicas_stay(client: Client) -> Iterator[None]:
         _until(lambda: ready <= _ready(client))
     finally:
         if not _until(lambda: _set_availability(client, active, "active")):
-            click.echo(
-                f"raftyard: nodes are still paused; run: raftyard node activate {' '.join(active)}", err=True
-            )
+            click.echo(f"raftyard: nodes are still paused; run: raftyard node activate {' '.join(active)}", err=True)
 
 
 def _set_availability(client: Client, nodes: Iterable[str], availability: str) -> bool:

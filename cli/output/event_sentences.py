@@ -53,9 +53,7 @@ def has_sentence(kind: str) -> bool:
     return kind in TEMPLATES or kind in SPECIAL
 
 
-def sentences(
-    events: Iterable[Answer], replicas: dict[str, int] | None = None, *, has_all: bool = False
-) -> list[Line]:
+def sentences(events: Iterable[Answer], replicas: dict[str, int] | None = None, *, has_all: bool = False) -> list[Line]:
     """The events that are relevant to people, oldest first. `has_all` adds those that have no sentence.
 
     `replicas` remembers the sizes of services between calls.
@@ -114,8 +112,7 @@ def _is_told(before: list[Line], ended: Answer) -> bool:
     service = ended["data"]["service"]
     exits = [line for line in before if line.kind == "replica-exited"]
     return any(
-        line.events[0]["data"]["service"] == service and ended["t_ns"] - line.t_ns < 1_000_000_000
-        for line in exits
+        line.events[0]["data"]["service"] == service and ended["t_ns"] - line.t_ns < 1_000_000_000 for line in exits
     )
 
 

@@ -51,9 +51,7 @@ class _ServedYard(Yard):
 
 def serve(settings: Settings, order: Found | Join | None = None) -> None:
     """Run until SIGTERM or Ctrl-C, as one of several hosts if the data or the `order` says so. Raises CannotStart."""
-    logging.basicConfig(
-        level=settings.log_level, format="%(asctime)s %(levelname)s %(message)s", stream=sys.stderr
-    )
+    logging.basicConfig(level=settings.log_level, format="%(asctime)s %(levelname)s %(message)s", stream=sys.stderr)
     raise_open_file_limit()
     if settings.clock == "virtual":
         if order is not None:
@@ -165,11 +163,7 @@ def _announce(specs: tuple[NodeSpec, ...], settings: Settings, authorization: st
 
 
 def _kept(settings: Settings) -> str:
-    return (
-        "in memory only; it is lost on exit"
-        if settings.data_dir is None
-        else f"{settings.data_dir.resolve()}"
-    )
+    return "in memory only; it is lost on exit" if settings.data_dir is None else f"{settings.data_dir.resolve()}"
 
 
 def _announce_host(host: HostProcess, stop: StopRequest) -> None:

@@ -102,9 +102,7 @@ def _service_lines(service: dict[str, Any]) -> Iterator[str]:
         yield f"    {describe_reaction(replacement)}"
     nodes = service["nodes"].items()
     for node, one in list(nodes)[:NODES_SHOWN]:
-        moved = " ".join(
-            f"{sign}{one[what]}" for sign, what in (("+", "starts"), ("-", "stops")) if one[what]
-        )
+        moved = " ".join(f"{sign}{one[what]}" for sign, what in (("+", "starts"), ("-", "stops")) if one[what])
         yield f"    {node} {moved}"
     hidden = max(0, len(nodes) - NODES_SHOWN) + service["nodes_not_shown"]
     if hidden:

@@ -90,11 +90,7 @@ def _settle_on_host(
         host.grant_permissions([need.permission for need in missing])
     tied = [*dict.fromkeys([in_file[name] for name in find_tied_services(specs, needs, relative)])]
     if tied and not host.is_alone:
-        text = (
-            "is tied to this host, because it uses"
-            if len(tied) == 1
-            else "are tied to this host, because they use"
-        )
+        text = "is tied to this host, because it uses" if len(tied) == 1 else "are tied to this host, because they use"
         options.tell(f"{', '.join(tied)} {text} the host's files or permissions")
     placements = {in_file[name]: specs[name].placement for need in needs for name in need.services}
     untied = [name for name, placement in placements.items() if placement.constraints and placement.tied_to is None]

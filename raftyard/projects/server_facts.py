@@ -46,9 +46,7 @@ def services_elsewhere(
         places += [(name, nodes) for name in deployed if f"{stack}_{name}" in volume["services"]]
     here = {*host.nodes, *[node["address"] for node in client.nodes() if node["id"] in host.nodes]}
     away = [name for name, nodes in places if nodes and here.isdisjoint(nodes)]
-    return frozenset(
-        [*away, *[name for name, service in document["services"].items() if spans_hosts(service)]]
-    )
+    return frozenset([*away, *[name for name, service in document["services"].items() if spans_hosts(service)]])
 
 
 def ask_about_mounts(client: Client, stack: str, paths: list[str], volumes: list[str]) -> ServerMounts | None:

@@ -77,10 +77,6 @@ def _read(key_file: Path) -> Cipher:
     try:
         return Cipher(read_text(key_file).split())
     except (OSError, UnicodeDecodeError) as error:
-        raise KeyUnusable(
-            f"KEY_FILE={key_file} cannot be read: {error}; put the file with the keys back"
-        ) from None
+        raise KeyUnusable(f"KEY_FILE={key_file} cannot be read: {error}; put the file with the keys back") from None
     except InvalidKey as error:
-        raise KeyUnusable(
-            f"KEY_FILE={key_file} is damaged: {error}; put the file with the keys back"
-        ) from None
+        raise KeyUnusable(f"KEY_FILE={key_file} is damaged: {error}; put the file with the keys back") from None

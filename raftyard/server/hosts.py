@@ -111,15 +111,11 @@ def open_host(
         ) from None
     if file is None:
         if isinstance(order, Join) and data.clusters():
-            raise JoinFailed(
-                f"{data.path} contains clusters; to join another one, use an empty directory with --data"
-            )
+            raise JoinFailed(f"{data.path} contains clusters; to join another one, use an empty directory with --data")
         id = token_hex(4)
         file = HostsFile(id=id, key=new_key(), hosts=Hosts(founder="" if isinstance(order, Join) else id))
     if file.has_left:
-        raise JoinFailed(
-            f"{data.path} belongs to a host that has left its cluster; use another directory with --data"
-        )
+        raise JoinFailed(f"{data.path} belongs to a host that has left its cluster; use another directory with --data")
     if file.hosts.rules > RULES:
         newest = max(file.hosts.all, key=lambda host: host.rules).version
         raise JoinFailed(

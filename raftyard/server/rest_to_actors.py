@@ -1,7 +1,7 @@
 """Connects REST to the actors: requests become messages, and errors of the actors become problems.
 
-    HTTP thread ── ActorClusters.method ── System.ask ──> Orchestrator, Cluster, Node
-    Cluster     ── PortKeeper.open/close ───────────────> Server
+HTTP thread ── ActorClusters.method ── System.ask ──> Orchestrator, Cluster, Node
+Cluster     ── PortKeeper.open/close ───────────────> Server
 """
 
 from __future__ import annotations

@@ -257,14 +257,10 @@ def _container_engines(
         )
 
     usual = usual_engine(os.environ, allow_insecure=insecure)
-    places = {
-        node: named_engine(name, os.environ, allow_insecure=insecure) for node, name in settings.engines
-    }
+    places = {node: named_engine(name, os.environ, allow_insecure=insecure) for node, name in settings.engines}
     others = {at: f"images-{sha256(at.url.encode()).hexdigest()[:8]}.json" for at in places.values()}
     runtimes = {at: runtime(at, images) for at, images in others.items() if at.url != usual.url}
-    return runtime(usual, "images.json"), {
-        node: runtimes[at] for node, at in places.items() if at in runtimes
-    }
+    return runtime(usual, "images.json"), {node: runtimes[at] for node, at in places.items() if at in runtimes}
 
 
 def _make_private(data: Path) -> None:

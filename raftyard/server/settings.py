@@ -164,9 +164,7 @@ def load(env_file: Path = Path(".env"), environ: Mapping[str, str] | None = None
     settings = msgspec.convert(fields | {"warnings": _misspelt(from_file, env_file)}, Settings)
     _check_node_ports(settings)
     if settings.engines and "container" not in settings.runtime:
-        raise SettingError(
-            "ENGINES names container engines, but RUNTIME has no containers; set RUNTIME=container"
-        )
+        raise SettingError("ENGINES names container engines, but RUNTIME has no containers; set RUNTIME=container")
     return settings
 
 

@@ -37,9 +37,7 @@ def certificate() -> ServerCertificate:
 def port(certificate: ServerCertificate) -> Iterator[int]:
     tokens = TokenTable()
     tokens.know((TokenRecord(name="ci", digest=digest_of(NAMED), rights=("read",), proof_key=key_of(NAMED)),))
-    server = create_server(
-        FakeClusters(), token=TOKEN, tokens=tokens, certificate=certificate, plain_http=False
-    )
+    server = create_server(FakeClusters(), token=TOKEN, tokens=tokens, certificate=certificate, plain_http=False)
     server.start()
     yield server.open(0)
     server.stop()

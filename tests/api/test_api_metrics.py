@@ -52,9 +52,7 @@ def read(text: str) -> dict[str, float]:
 
 
 def _named(name: str, labels: dict[str, str]) -> str:
-    return " ".join(
-        [name.removeprefix("raftyard_"), *[f"{label}={labels[label]}" for label in sorted(labels)]]
-    )
+    return " ".join([name.removeprefix("raftyard_"), *[f"{label}={labels[label]}" for label in sorted(labels)]])
 
 
 @pytest.fixture
@@ -68,9 +66,7 @@ def server(tmp_path: Path) -> Iterator[Server]:
 @pytest.mark.slow
 def test_services_and_their_replicas_are_counted(server: Server) -> None:
     server.clusters.ask("0", ChangeService(service="web", body={"replicas": 3}))
-    server.clusters.ask(
-        "0", ChangeService(service="large", body={"replicas": 1, "reservations": {"slots": 10_000}})
-    )
+    server.clusters.ask("0", ChangeService(service="large", body={"replicas": 1, "reservations": {"slots": 10_000}}))
     server.system.run(2.0)
 
     found = server.metrics()
@@ -122,9 +118,7 @@ def test_nodes_are_counted_by_state(server: Server) -> None:
 
     found = server.metrics()
 
-    states = {
-        state: found[f"nodes cluster=0 state={state}"] for state in ("ready", "draining", "paused", "down")
-    }
+    states = {state: found[f"nodes cluster=0 state={state}"] for state in ("ready", "draining", "paused", "down")}
     assert states == {"ready": 2, "draining": 1, "paused": 1, "down": 1}
     assert found["raft_has_leader cluster=0 node=node_1"] == 1
     assert found["raft_has_leader cluster=0 node=node_3"] == 0

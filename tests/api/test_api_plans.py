@@ -9,9 +9,7 @@ from raftyard.actors.requests import DescribePlan
 PLAN = "/clusters/0/plan"
 
 
-@pytest.mark.parametrize(
-    "body", [{"drain": ["localhost:8002"]}, {"service": {"name": "web", "spec": {"replicas": 2}}}]
-)
+@pytest.mark.parametrize("body", [{"drain": ["localhost:8002"]}, {"service": {"name": "web", "spec": {"replicas": 2}}}])
 def test_a_plan_is_asked_for_by_what_it_is_for(ask, clusters, body):
     answer = ask("POST", PLAN, body)
     assert answer.status_code == 200

@@ -117,7 +117,7 @@ def test_a_body_of_more_than_a_mebibyte_is_a_413(ask):
         ("/clusters", {"nodes": 9999}, "the number is too large|at most 5000"),
         ("/clusters", {"nodes": 0}, "the number is too small|at least 1"),
         ("/clusters", {"nodes": []}, "the list is too short|at least 1"),
-        ("/clusters", {}, "is missing|add \"nodes\""),
+        ("/clusters", {}, 'is missing|add "nodes"'),
         ("/clusters", {"nodes": "many"}, "expected a whole number or a list, got a string|write a whole number"),
         ("/clusters/0/rebalance", {"dry_run": "no"}, "expected true or false, got a string|use true or false"),
         ("/clusters/0/transfer", {"target": 2}, "expected a string, got a whole number|double quotes"),

@@ -129,9 +129,7 @@ def test_with_the_token_another_machine_is_served():
     assert with_token(Authorization="Bearer s3cret").status_code == 200
 
 
-@pytest.mark.parametrize(
-    "value", ["", "Bearer", "Bearer ", "Bearer wrong", "s3cret", "Basic s3cret", "Bearer \xe9"]
-)
+@pytest.mark.parametrize("value", ["", "Bearer", "Bearer ", "Bearer wrong", "s3cret", "Basic s3cret", "Bearer \xe9"])
 def test_without_the_right_token_nobody_is_served(value):
     answer = with_token(Authorization=value)
 

@@ -38,4 +38,3 @@ def test_a_compose_file_is_sent_as_it_is(ask, clusters):
 @pytest.mark.parametrize("query", ["version=x", "vers=1"])
 def test_a_version_that_is_no_number_is_refused(ask, query):
     assert ask("PUT", f"{SHOP}?{query}", DOCUMENT).status_code == 400
-

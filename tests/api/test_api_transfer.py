@@ -28,9 +28,7 @@ def test_the_leadership_goes_to_whom_the_body_names_or_to_anybody(ask, clusters,
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("body", "hint"), [({"to": "node_2"}, "target"), ({"target": 2}, ""), ({"target": ""}, "")]
-)
+@pytest.mark.parametrize(("body", "hint"), [({"to": "node_2"}, "target"), ({"target": 2}, ""), ({"target": ""}, "")])
 def test_a_wrong_order_is_answered_with_its_path(ask, body, hint):
     answer = ask("POST", TRANSFER, body)
     assert answer.status_code == 422

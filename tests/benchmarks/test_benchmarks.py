@@ -31,15 +31,11 @@ def test_members_elect_a_leader_whom_their_parent_names_again(system: Virtual) -
 
 
 @pytest.mark.parametrize("outstanding", [1, 7])
-def test_the_load_keeps_its_commands_under_way_until_its_time_is_over(
-    system: Virtual, outstanding: int
-) -> None:
+def test_the_load_keeps_its_commands_under_way_until_its_time_is_over(system: Virtual, outstanding: int) -> None:
     # On the virtual clock messages take no time, so every link is given some: else one instant would hold all commands.
     leader = start_members(system, delay_s=0.001)
     system.spawn(live.Client, "client")
-    took_ns = system.ask(
-        "client", live.Load(leader=leader, outstanding=outstanding, for_s=0.2), timeout_s=5.0
-    )
+    took_ns = system.ask("client", live.Load(leader=leader, outstanding=outstanding, for_s=0.2), timeout_s=5.0)
     # One way to the followers and one back; both clocks' ends may cut a round off.
     assert set(took_ns) == {2_000_000}
     assert 99 * outstanding <= len(took_ns) <= 101 * outstanding
@@ -81,9 +77,7 @@ def test_a_peer_that_is_not_installed_is_null(
     assert "pip install -e '.[benchmarks]'" in capsys.readouterr().err
 
 
-ANSWERS = (
-    b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nokHTTP/1.1 404 Not Found\r\ncontent-length: 4\r\n\r\ngone"
-)
+ANSWERS = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nokHTTP/1.1 404 Not Found\r\ncontent-length: 4\r\n\r\ngone"
 
 
 def test_a_connection_takes_answers_apart_however_they_arrive() -> None:

@@ -14,10 +14,7 @@ from benchmarks import UsageError, openb
 def folder(tmp_path):
     """Ten nodes, two kinds of them, and more pods than fit, of every sort that the lists know."""
     rng = random.Random(5)
-    nodes = [
-        f"n{i},{16_000 if i % 2 else 32_000},65536,{4 if i % 2 else 0},{'T4' if i % 2 else ''}"
-        for i in range(10)
-    ]
+    nodes = [f"n{i},{16_000 if i % 2 else 32_000},65536,{4 if i % 2 else 0},{'T4' if i % 2 else ''}" for i in range(10)]
     (tmp_path / "openb_node_list_gpu_node.csv").write_text(
         "\n".join(["sn,cpu_milli,memory_mib,gpu,model", *nodes]) + "\n"
     )

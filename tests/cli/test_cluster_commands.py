@@ -31,9 +31,7 @@ def client() -> Iterator[Client]:
         server.start()
         client = Client(f"http://localhost:{server.open(0)}")
         until_answered(
-            lambda: (
-                [node["stats"]["availability"] for node in client.all("nodes")["results"]] == ["active"] * 3
-            )
+            lambda: [node["stats"]["availability"] for node in client.all("nodes")["results"]] == ["active"] * 3
         )
         client.ask("PUT", "services/web", {"replicas": 6})
         until_answered(lambda: client.ask("GET", "services/web")["running"] == 6)
@@ -147,9 +145,7 @@ def test_every_report_has_the_formats_of_lists(run: Run) -> None:
 
 def test_a_connection_is_made_slow_in_both_directions(run: Run, client: Client) -> None:
     assert run("link", "update", "node_0", "node_1", "--delay", "1ms").exit_code == 0
-    assert [client.ask("GET", f"links/{ends}")["delay"] for ends in ("node_0/node_1", "node_1/node_0")] == [
-        "1ms"
-    ] * 2
+    assert [client.ask("GET", f"links/{ends}")["delay"] for ends in ("node_0/node_1", "node_1/node_0")] == ["1ms"] * 2
     assert "Delay:      1ms" in run("link", "inspect", "node_0", "node_1").stdout
     run("link", "update", "node_0", "node_1", "--delay", "0ms")
     refused = run("link", "update", "node_0", "node_1", "--loss", "2")
@@ -174,9 +170,7 @@ def test_a_leader_hands_over(run: Run, client: Client) -> None:
     assert rows(run("cluster", "list"))["0"][0] == target["id"]
 
 
-def test_every_list_is_also_json_or_names_and_has_the_name_that_docker_gives_it(
-    run: Run, client: Client
-) -> None:
+def test_every_list_is_also_json_or_names_and_has_the_name_that_docker_gives_it(run: Run, client: Client) -> None:
     for output in (["-o", "json"], ["--json"]):
         assert json.loads(run("service", "ls", *output).stdout)["results"][0]["name"] == "web"
     assert run("service", "list", "-o", "name").stdout == "web\n"

@@ -36,12 +36,8 @@ def test_a_misspelt_command_is_named_with_the_right_one() -> None:
     assert "Did you mean 'backup'?" in shown.output
 
 
-@pytest.mark.parametrize(
-    "setting", ["PORT=0", "NODES=0", "CAPACITY=-1", "LOG_LEVEL=LOUD", "DEFAULT_HOST=example"]
-)
-def test_a_setting_that_cannot_be_used_ends_it_with_one_line(
-    monkeypatch: pytest.MonkeyPatch, setting: str
-) -> None:
+@pytest.mark.parametrize("setting", ["PORT=0", "NODES=0", "CAPACITY=-1", "LOG_LEVEL=LOUD", "DEFAULT_HOST=example"])
+def test_a_setting_that_cannot_be_used_ends_it_with_one_line(monkeypatch: pytest.MonkeyPatch, setting: str) -> None:
     monkeypatch.setenv(*setting.split("="))
     shown = run()
     assert shown.exit_code == 2

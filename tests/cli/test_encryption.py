@@ -38,9 +38,7 @@ def open_node(folder: ClusterFolder, initial: Restored | None = None) -> Restore
     if initial is not None:
         storage.start(0)
         storage.save(LOG)
-        storage.save_snapshot(
-            Snapshot(index=2, term=1, membership=restored.membership, data=SECRET * 20_000), 2
-        )
+        storage.save_snapshot(Snapshot(index=2, term=1, membership=restored.membership, data=SECRET * 20_000), 2)
     storage.close()
     return restored
 
@@ -75,9 +73,7 @@ def test_no_file_contains_what_the_log_and_snapshots_contain(tmp_path: Path, key
 
 
 @pytest.mark.slow
-def test_existing_data_is_encrypted_at_the_next_start_and_again_with_a_new_key(
-    tmp_path: Path, key_file: Path
-) -> None:
+def test_existing_data_is_encrypted_at_the_next_start_and_again_with_a_new_key(tmp_path: Path, key_file: Path) -> None:
     data = tmp_path / "data"
     fill(data, None)
     assert contains_secret(data)

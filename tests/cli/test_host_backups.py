@@ -71,9 +71,7 @@ def test_a_backup_from_any_host_founds_the_clusters_again_beside_the_former_host
         hosts.ask("a", ChangeService(service="inner", body={"replicas": 2}), "extra")
 
         table = hosts.hosts["a"].table
-        known = HostsFile(
-            id=table.me, key="", hosts=table.hosts, elsewhere=table.elsewhere, begun=table.begun
-        )
+        known = HostsFile(id=table.me, key="", hosts=table.hosts, elsewhere=table.elsewhere, begun=table.begun)
         hosts_file.write(tmp_path / "a", known)
         server = Server(hosts, "a", "0", "extra", "more", "removed")
         monkeypatch.setattr(files, "connect", lambda url, _: server if url == "localhost:8000" else None)

@@ -54,7 +54,7 @@ def test_a_changed_setting_has_exactly_its_value(text: str, value: str) -> None:
         ("; The port.\nPORT=9000\n", {"PORT": "9000"}, []),
         ("TOKEN=abc\\def\n", {"TOKEN": "abcdef"}, ["TOKEN was rewritten to keep its value"]),
         ("ALLOW_MOUNTS=/a,\\\n/b\n", {"ALLOW_MOUNTS": "/a,/b"}, ["ALLOW_MOUNTS was rewritten to keep its value"]),
-        ('A="b\\tc\\$" \'d\'e\n', {"A": "b\\tc$de"}, ["A was rewritten to keep its value"]),
+        ("A=\"b\\tc\\$\" 'd'e\n", {"A": "b\\tc$de"}, ["A was rewritten to keep its value"]),
         ("export KEY_FILE=/k\n", {"KEY_FILE": "/k"}, ["KEY_FILE was ignored so far, and takes effect now"]),
         ("PORT=9000 # note\n", {"PORT": "9000"}, ["the comment after PORT is no longer a part of its value"]),
         ('PORT="9000" # note\n', {"PORT": "9000"}, ["the comment after PORT is no longer a part of its value"]),

@@ -262,11 +262,7 @@ def availability(yard: YardProcess) -> str:
 
 
 INSIDE = re.compile(r"^chaos:|^cluster: {hosts|^  - (crash|restart|pause|resume|wipe|disk|clock|lose):| in: 0", re.M)
-PLAYABLE = [
-    name
-    for name, path in stories().items()
-    if not INSIDE.search(path.read_text())
-]
+PLAYABLE = [name for name, path in stories().items() if not INSIDE.search(path.read_text())]
 """The stories of which nothing reaches into a process."""
 IS_FULL = os.environ.get("RAFTYARD_CAMPAIGN") == "full"
 

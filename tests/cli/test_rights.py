@@ -238,9 +238,7 @@ class TestDeploying:
             assert (answer.status_code, told in answer.json["detail"]) == (403, True), answer.text
             assert "blog_db" not in answer.text
             document = {"services": {"web": {"image": "shop"} | web}} | top
-            planned = server.ask(
-                self.ci, "POST", "/clusters/0/plan", {"stack": {"name": "shop", "document": document}}
-            )
+            planned = server.ask(self.ci, "POST", "/clusters/0/plan", {"stack": {"name": "shop", "document": document}})
             assert (planned.status_code, planned.json["detail"]) == (403, answer.json["detail"])
         assert self.put(server, {}, stack="blog").status_code == 403
         assert server.ask("secret", "GET", "/clusters/0/stacks/shop").status_code == 404, "nothing was deployed"

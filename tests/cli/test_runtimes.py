@@ -41,9 +41,7 @@ def test_the_start_names_the_engine_and_where_it_is() -> None:
 
 
 def test_an_engine_that_does_not_answer_is_named_with_what_to_do() -> None:
-    said = described(
-        container=Described(EngineAway("the container engine at unix:///x does not answer: No such file"))
-    )
+    said = described(container=Described(EngineAway("the container engine at unix:///x does not answer: No such file")))
     assert said == (
         "containers, but the container engine at unix:///x does not answer: No such file; "
         "start Docker or Podman, or set DOCKER_HOST; replicas wait until it answers"

@@ -81,9 +81,7 @@ def test_stories_are_listed_shown_and_played_by_name():
 
 @pytest.mark.slow
 def test_a_campaign_tells_what_failed_and_writes_it_smaller(files, tmp_path):
-    shown = run(
-        "run", files["fails"], "--seeds", 3, "--jobs", 1, "--shrunk", tmp_path / "small.scenario.yaml"
-    )
+    shown = run("run", files["fails"], "--seeds", 3, "--jobs", 1, "--shrunk", tmp_path / "small.scenario.yaml")
     assert shown.exit_code == 1
     assert "seed 0 violated step 1 (eventually: {leaders: 2})" in shown.output
     assert run("run", tmp_path / "small.scenario.yaml").exit_code == 1
@@ -98,8 +96,10 @@ def test_files_with_dots_in_their_names_are_shrunk_to_a_file_each(tmp_path, monk
     monkeypatch.setattr("raftyard.actors.scenarios.run_campaign", lambda *_, **__: failed)
     run("run", *tmp_path.iterdir(), "--seeds", 1, "--jobs", 1)
     assert {file.name for file in tmp_path.glob("*-seed-*")} == {
-        "net.one-seed-0.scenario.yaml", "net.two-seed-0.scenario.yaml", "plain-seed-0.scenario.yaml",
-    }  # fmt: skip
+        "net.one-seed-0.scenario.yaml",
+        "net.two-seed-0.scenario.yaml",
+        "plain-seed-0.scenario.yaml",
+    }
 
 
 @pytest.mark.slow
@@ -133,8 +133,12 @@ def test_the_mistakes_of_all_files_are_told_before_any_is_played(files, tmp_path
         shown = run("run", files["passes"], files["wrong"], "nobodys.yaml", tmp_path / "other.yaml", *options)
         assert shown.exit_code == 2 and "passed" not in shown.output
         assert [line.rpartition(os.sep)[2].split(": ")[0] for line in shown.output.splitlines()] == [
-            "wrong.yaml:4:5", "wrong.yaml:5:14", "raftyard", "other.yaml:4:5", "other.yaml:5:14",
-        ]  # fmt: skip
+            "wrong.yaml:4:5",
+            "wrong.yaml:5:14",
+            "raftyard",
+            "other.yaml:4:5",
+            "other.yaml:5:14",
+        ]
 
 
 def test_stories_are_checked_by_name():

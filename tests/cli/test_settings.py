@@ -84,9 +84,7 @@ def test_a_token_keeps_its_dollar_sign(tmp_path: Path) -> None:
         ("PAGE", "on", "one of full, read-only, off"),
     ],
 )
-def test_a_bad_value_names_the_setting_and_what_to_do(
-    tmp_path: Path, name: str, value: str, expected: str
-) -> None:
+def test_a_bad_value_names_the_setting_and_what_to_do(tmp_path: Path, name: str, value: str, expected: str) -> None:
     with pytest.raises(SettingError) as caught:
         settings_of(tmp_path, f"{name}={value}\n")
     assert str(caught.value) == f"{name}={value}: expected {expected}; set {name} in .env or the environment"
@@ -123,9 +121,7 @@ def test_nodes_have_engines_of_their_own_only_where_containers_run(tmp_path: Pat
         ("PAGE=Off", "off"),
     ],
 )
-def test_the_dashboard_needs_https_where_others_reach_real_services(
-    tmp_path: Path, text: str, mode: str
-) -> None:
+def test_the_dashboard_needs_https_where_others_reach_real_services(tmp_path: Path, text: str, mode: str) -> None:
     assert page_mode(settings_of(tmp_path, text)) == mode
 
 

@@ -70,9 +70,7 @@ def test_a_server_that_stores_nothing_has_one_too() -> None:
     assert not file.exists()
 
 
-def test_only_a_server_that_stores_nothing_needs_a_place_for_its_clients_to_look(
-    tmp_path: Path, state: Path
-) -> None:
+def test_only_a_server_that_stores_nothing_needs_a_place_for_its_clients_to_look(tmp_path: Path, state: Path) -> None:
     state.write_text("a file, not a directory")
     with findable_token("secret", tmp_path / "data", 8000):
         assert find_token("http://localhost:8000") is None

@@ -17,11 +17,7 @@ PAGES = sorted(
         ROOT / "benchmarks/README.md",
     ]
 )
-BLOCKS = [
-    (page, block)
-    for page in PAGES
-    for block in re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL)
-]
+BLOCKS = [(page, block) for page in PAGES for block in re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL)]
 # A path in running text: `actors/raft/core.py`, `tests/`; not `/stats`, not `*.py`. NAME stands for any name.
 PATHS = re.compile(r"`((?:actors|api|cli|tests|docs|examples|benchmarks|\.ci)/[\w./-]*)`")
 
@@ -57,14 +53,8 @@ def test_the_map_of_the_actors_names_every_file_and_folder_and_no_other() -> Non
 
 
 def test_every_relative_link_leads_somewhere() -> None:
-    links = [
-        (page, link)
-        for page in PAGES
-        for link in re.findall(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)", page.read_text())
-    ]
-    assert not [
-        f"{page.relative_to(ROOT)}: {link}" for page, link in links if not (page.parent / link).exists()
-    ]
+    links = [(page, link) for page in PAGES for link in re.findall(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)", page.read_text())]
+    assert not [f"{page.relative_to(ROOT)}: {link}" for page, link in links if not (page.parent / link).exists()]
 
 
 def anchors_of(page):
@@ -99,7 +89,5 @@ def test_the_rest_page_names_every_route_and_no_other() -> None:
 def test_the_rest_page_names_every_status_of_an_error() -> None:
     rows = re.findall(r"^\| ([45\d, ]+) \|", (ROOT / "docs/rest.md").read_text(), re.MULTILINE)
     named = {int(status) for row in rows for status in row.split(", ")}
-    kinds = [
-        kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, errors.Problem)
-    ]
+    kinds = [kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, errors.Problem)]
     assert named == {kind.status for kind in kinds if kind is not errors.Problem}

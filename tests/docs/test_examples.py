@@ -13,9 +13,7 @@ SPREAD = {f"node_{number}": 5 for number in range(5)}
 
 
 def lines_of(example: str) -> list[str]:
-    ran = subprocess.run(
-        [sys.executable, EXAMPLES / example], capture_output=True, text=True, check=False, timeout=60
-    )
+    ran = subprocess.run([sys.executable, EXAMPLES / example], capture_output=True, text=True, check=False, timeout=60)
     assert ran.returncode == 0, ran.stderr
     assert not ran.stderr
     return ran.stdout.splitlines()

@@ -76,13 +76,9 @@ def test_the_placement_snippet_prints_what_its_comments_say() -> None:
 
 @pytest.mark.slow
 def test_the_example_prints_in_virtual_time_what_the_transcript_shows() -> None:
-    found = re.search(
-        r"^\$ .venv/bin/python (examples/embedding.py)\n(.*?)^live$", EMBEDDING, re.MULTILINE | re.DOTALL
-    )
+    found = re.search(r"^\$ .venv/bin/python (examples/embedding.py)\n(.*?)^live$", EMBEDDING, re.MULTILINE | re.DOTALL)
     assert found
-    ran = subprocess.run(
-        [sys.executable, ROOT / found[1]], capture_output=True, text=True, check=True, timeout=60
-    )
+    ran = subprocess.run([sys.executable, ROOT / found[1]], capture_output=True, text=True, check=True, timeout=60)
     assert masked(ran.stdout).startswith(masked(found[2]))
 
 

@@ -28,9 +28,7 @@ def test_every_field_of_a_spec_has_a_meaning(pages: dict[Path, str]) -> None:
     meanings = generate.meanings_in(pages[generate.FOLDER / "services.md"])
     assert "healthcheck.retries" in meanings
     missing = [field for field, meaning in meanings.items() if not meaning]
-    assert not missing, (
-        "run .venv/bin/python docs/generate.py, then fill in the last column in docs/services.md"
-    )
+    assert not missing, "run .venv/bin/python docs/generate.py, then fill in the last column in docs/services.md"
 
 
 def test_a_row_that_no_table_names_goes_to_the_one_for_all_others() -> None:

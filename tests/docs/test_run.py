@@ -76,9 +76,7 @@ def port_of(address: str) -> int:
 @pytest.mark.slow
 def test_before_the_install_run_py_says_how_to_install_in_one_line() -> None:
     # -I -S: an interpreter that sees no site-packages, as on a machine with nothing of ours.
-    ran = subprocess.run(
-        [sys.executable, "-I", "-S", ROOT / "run.py"], capture_output=True, text=True, check=False
-    )
+    ran = subprocess.run([sys.executable, "-I", "-S", ROOT / "run.py"], capture_output=True, text=True, check=False)
     assert ran.returncode == 2
     assert not ran.stdout
     assert ran.stderr.count("\n") == 1
@@ -153,10 +151,7 @@ def test_every_documented_line_works_in_its_order(yard: YardProcess) -> None:
         "address": f"localhost:{yard.base + 99}",
         "capacity": 100,
     }
-    assert (
-        until(lambda: None if is_free(yard.base + 99) else yard.get("/", yard.base + 99)).body["id"]
-        == "custom0"
-    )
+    assert until(lambda: None if is_free(yard.base + 99) else yard.get("/", yard.base + 99)).body["id"] == "custom0"
     left = yard.curl(LINES[11])
     assert (left.status, left.body) == (
         200,
@@ -207,16 +202,12 @@ def test_a_leader_cut_off_on_its_own_port_is_replaced_and_no_replica_is_lost_or_
     old = until(lambda: cluster.leader)
     row = yard.get("/connections", port_of(old)).body
     began = time.monotonic()
-    assert yard.call("POST", "/connections", dict.fromkeys(row, 0), port_of(old)).body == dict.fromkeys(
-        row, 0
-    )
+    assert yard.call("POST", "/connections", dict.fromkeys(row, 0), port_of(old)).body == dict.fromkeys(row, 0)
 
     new = until(lambda: leader if (leader := cluster.leader) not in (None, old) else None)
     elected_s = time.monotonic() - began
     call = cluster.submit({"container": {"name": "more", "replicas": 10}})
-    print(
-        f"a new leader {elected_s:.2f} s after the cut, a service {time.monotonic() - began:.2f} s after it"
-    )
+    print(f"a new leader {elected_s:.2f} s after the cut, a service {time.monotonic() - began:.2f} s after it")
     assert call["placed"] == 10
     until(lambda: old not in (spread := spread_of(cluster)) and sum(spread.values()) == 35)
     print(f"its replicas elsewhere {time.monotonic() - began:.2f} s after the cut")

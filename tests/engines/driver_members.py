@@ -21,9 +21,7 @@ class Image(NamedTuple):
 
 
 DEBIAN = Image("postgres", "postgres:15", "/var/lib/postgresql/data", "/var/lib/postgresql/data")
-NEWEST = Image(
-    "postgres-newest", "postgres:newest", "/var/lib/postgresql", "/var/lib/postgresql/newest/docker"
-)
+NEWEST = Image("postgres-newest", "postgres:newest", "/var/lib/postgresql", "/var/lib/postgresql/newest/docker")
 
 
 class Report(NamedTuple):
@@ -49,9 +47,7 @@ class Container:
         assert not check or ran.returncode == 0, ran.stderr
         return ran.stdout + ran.stderr
 
-    def create(
-        self, command: Sequence[str], environment: Sequence[str], user: str, files: dict[str, Path]
-    ) -> None:
+    def create(self, command: Sequence[str], environment: Sequence[str], user: str, files: dict[str, Path]) -> None:
         self.docker("rm", "--force", self._name, check=False)
         options = [
             f"--name={self._name}",
@@ -61,9 +57,7 @@ class Container:
         ]
         options += [f"--volume={self._name}:{self.image.volume}", f"--entrypoint={command[0]}"]
         options += [f"--volume={file}:{target}:ro" for target, file in files.items()]
-        self.docker(
-            "create", *options, *[f"--env={one}" for one in environment], self.image.tag, *command[1:]
-        )
+        self.docker("create", *options, *[f"--env={one}" for one in environment], self.image.tag, *command[1:])
 
     def start(self) -> None:
         self.docker("start", self._name)
@@ -89,9 +83,7 @@ class Container:
 
     def logs(self) -> str:
         words = [*self._docker, "logs", self._name]
-        return subprocess.run(
-            words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
-        ).stdout
+        return subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
 
     def remove(self) -> None:
         self.docker("rm", "--force", self._name, check=False)
@@ -222,14 +214,10 @@ class Arbiter:
 
     def _send(self, member: DriverMember, verb: str) -> None:
         where = f"{self.primary.container.address} {self.line}" if verb in ("lead", "follow") else "- -"
-        member.tell(
-            f"{self.group} {member.report.disk} {member.number} {self.epoch} {verb} {where} {self.password}"
-        )
+        member.tell(f"{self.group} {member.report.disk} {member.number} {self.epoch} {verb} {where} {self.password}")
 
     def expect(self, member: DriverMember, state: str) -> None:
-        member.expect(
-            lambda report: (report.group, report.epoch, report.state) == (self.group, self.epoch, state)
-        )
+        member.expect(lambda report: (report.group, report.epoch, report.state) == (self.group, self.epoch, state))
 
     def others(self) -> list[DriverMember]:
         return [member for member in self.members if member is not self.primary]
@@ -250,10 +238,7 @@ class Arbiter:
         """Waits until both standbys have replayed all commits."""
         place = self.primary.sql("select pg_current_wal_flush_lsn()")
         until(
-            lambda: (
-                self.primary.sql(f"select count(*) from pg_stat_replication where replay_lsn >= '{place}'")
-                == "2"
-            )
+            lambda: self.primary.sql(f"select count(*) from pg_stat_replication where replay_lsn >= '{place}'") == "2"
         )
 
     def seal(self, *members: DriverMember) -> None:

@@ -41,9 +41,7 @@ class Machine:
         self._cgroup.mkdir(exist_ok=True)
         enter = f"echo $$ >{self._cgroup}/cgroup.procs && exec setpriv --pdeathsig KILL unshare"
         command = f'{enter} {" ".join(NAMESPACES)} --fork --kill-child "$@"'
-        self._process = subprocess.Popen(
-            ["sh", "-c", command, "sh", str(BOOT), str(self._layers), str(self._system)]
-        )
+        self._process = subprocess.Popen(["sh", "-c", command, "sh", str(BOOT), str(self._layers), str(self._system)])
         children = Path(f"/proc/{self._process.pid}/task/{self._process.pid}/children")
         self.pid = int(until(lambda: children.read_text().split(), PATIENCE_S)[0])
         until(lambda: Path(f"/proc/{self.pid}/comm").read_text() == "systemd\n", PATIENCE_S)

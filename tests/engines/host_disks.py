@@ -39,9 +39,7 @@ class Disk:
         steps = [f"mount -o loop,commit=300 {self._image} disk"]
         steps += ["find disk/volume-* -mindepth 1 -delete && sync -f disk"] if loses_volume else []
         steps += [f"mount --bind disk/{name} {place}" for name, place in self._places.items()]
-        subprocess.run(
-            self._host.inside("sh", "-ec", "\n".join([f"cd {self._host.folder}", *steps])), check=True
-        )
+        subprocess.run(self._host.inside("sh", "-ec", "\n".join([f"cd {self._host.folder}", *steps])), check=True)
 
     def lose_page_cache(self) -> None:
         lose_unsynced_data(self._root(), self._image)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from raftyard.actors.projects.loader import reference_loader
 
-COLUMNS = "{{.ID}} {{.Names}} {{.State}} home={{.Label \"raftyard.home\"}}"
+COLUMNS = '{{.ID}} {{.Names}} {{.State}} home={{.Label "raftyard.home"}}'
 
 
 class MovingProject:

@@ -67,9 +67,7 @@ def wait_for_agreement(hosts: Sequence[NetworkHost], acknowledged: dict[str, int
 def replace_disk(lost: NetworkHost, helper: NetworkHost) -> None:
     """As docs/hosts.md says: remove the host through another one, and join again with an empty folder."""
     shutil.rmtree(lost.folder / "data")
-    join = until(
-        lambda: re.search("raftyard join .*", helper.shell("raftyard host token", code=None)), PATIENCE_S
-    )[0]
+    join = until(lambda: re.search("raftyard join .*", helper.shell("raftyard host token", code=None)), PATIENCE_S)[0]
     refusal = re.compile(r"is the address of host (\w+)")
     id = until(lambda: refusal.search(lost.shell(join, code=2)), PATIENCE_S)[1]
 

@@ -107,9 +107,7 @@ class NetworkHost(Namespace):
             text=True,
             check=False,
         )
-        assert code in (None, ran.returncode), (
-            f"{self.address}$ {command}\nends with {ran.returncode}: {ran.stdout}"
-        )
+        assert code in (None, ran.returncode), f"{self.address}$ {command}\nends with {ran.returncode}: {ran.stdout}"
         return ran.stdout
 
     def serve(self, command: str) -> None:
@@ -178,8 +176,7 @@ class NetworkHost(Namespace):
         """Lose all packets from other hosts (input) or to them (output)."""
         names = {"input": "iifname", "output": "oifname"}
         chains = [
-            f"chain {each} {{ type filter hook {each} priority 0; {names[each]} != lo drop; }}"
-            for each in directions
+            f"chain {each} {{ type filter hook {each} priority 0; {names[each]} != lo drop; }}" for each in directions
         ]
         self.run("nft", "-f", "-", text="\n".join(["table inet faults {", *chains, "}", ""]))
         try:
@@ -201,9 +198,7 @@ def network(folder: Path, count: int) -> Iterator[list[NetworkHost]]:
             stack.callback(host.close)
             stack.callback(host.end)
             port = f"port{number}"
-            switch.run(
-                "ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", str(host.pid)
-            )
+            switch.run("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", str(host.pid))
             switch.run("ip", "link", "set", port, "master", "bridge", "up")
             host.run("ip", "address", "add", f"{host.address}/24", "dev", "eth0")
             host.run("ip", "link", "set", "eth0", "up")

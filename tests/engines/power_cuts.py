@@ -28,9 +28,7 @@ def lose_unsynced_data(mounted: Path, image: Path) -> None:
     try:
         device = os.fstat(disk).st_dev
         backing = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/loop/backing_file")
-        assert backing.exists() and backing.read_text().strip().endswith(image.name), (
-            "this is not the test's disk"
-        )
+        assert backing.exists() and backing.read_text().strip().endswith(image.name), "this is not the test's disk"
         fcntl.ioctl(disk, _SHUT_DOWN, struct.pack("I", _WITHOUT_FLUSH))
     finally:
         os.close(disk)
@@ -60,13 +58,9 @@ class PoweredMachine:
         namespaces = ("unshare", "--net", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc")
         image, mounted, log = (quote(str(path)) for path in (self._image, self.mounted, self._log))
         # No commit of the journal comes to the rescue, however long a test takes.
-        boot = (
-            f"ip link set lo up && mount -o loop,commit=300 {image} {mounted} && cd {mounted} && echo ready"
-        )
+        boot = f"ip link set lo up && mount -o loop,commit=300 {image} {mounted} && cd {mounted} && echo ready"
         script = f"{boot} || exit; NODES=1 raftyard serve --runtime process >>{log} 2>&1 & exec sleep 600"
-        self._init = subprocess.Popen(
-            [*namespaces, "sh", "-c", script], stdout=subprocess.PIPE, env=self._environment
-        )
+        self._init = subprocess.Popen([*namespaces, "sh", "-c", script], stdout=subprocess.PIPE, env=self._environment)
         assert self._init.stdout is not None
         with self._init.stdout as output:
             assert output.readline(), "the disk cannot be mounted"

@@ -86,11 +86,7 @@ class RemoteEngine(Namespace):
         command = [str(shutil.which("sshd")), "-D", "-e", "-f", str(folder / "server.conf")]
         with (folder / "log").open("wb") as log:
             self._sshd = subprocess.Popen(self.inside(*command), stdout=log, stderr=log)
-        until(
-            lambda: (
-                subprocess.run([program, "remote", "true"], capture_output=True, check=False).returncode == 0
-            )
-        )
+        until(lambda: subprocess.run([program, "remote", "true"], capture_output=True, check=False).returncode == 0)
         return program.parent
 
     def docker(self, *words: str) -> list[str]:

@@ -46,9 +46,7 @@ class Faults:
         self.cluster.serve(host, "serve")
 
     @contextmanager
-    def _off(
-        self, victims: list[Host], *, loses_cache: bool, loses_volume: bool = False
-    ) -> Iterator[list[Host]]:
+    def _off(self, victims: list[Host], *, loses_cache: bool, loses_volume: bool = False) -> Iterator[list[Host]]:
         for host in victims:
             if loses_cache:
                 self._disks[host].lose_page_cache()

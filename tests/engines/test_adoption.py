@@ -60,9 +60,7 @@ CONTAINER = [
 
 def runs_once(engine: str, folder: Path, runtime: Runtime, moment: tuple[str, str, str]) -> None:
     environment = os.environ | {"PYTHONPATH": HARNESSES}
-    killed = subprocess.run(
-        [sys.executable, "-c", KILLED, engine, folder, *moment], env=environment, check=False
-    )
+    killed = subprocess.run([sys.executable, "-c", KILLED, engine, folder, *moment], env=environment, check=False)
     assert killed.returncode == -signal.SIGKILL
     one = job(engine)
 

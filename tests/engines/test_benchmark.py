@@ -10,9 +10,7 @@ from benchmarks import runtimes
 pytestmark = pytest.mark.engines
 
 
-@pytest.mark.skipif(
-    "RAFTYARD_ENGINES" not in os.environ, reason="restarts the engine: `.ci/engines run COMMAND`"
-)
+@pytest.mark.skipif("RAFTYARD_ENGINES" not in os.environ, reason="restarts the engine: `.ci/engines run COMMAND`")
 @pytest.mark.release("long-engine-tests")
 def test_containers_are_measured_beside_the_engine_and_swarm(monkeypatch: pytest.MonkeyPatch) -> None:
     engine_socket("docker")

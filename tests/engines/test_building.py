@@ -16,9 +16,7 @@ pytestmark = [
 ]
 
 COMPOSE = 'services: {web: {build: app, ports: ["%d:80"], stop_grace_period: 1s}}'
-DOCKERFILE = (
-    'FROM busybox:1\nCOPY index.html /www/index.html\nCMD ["httpd", "-f", "-p", "80", "-h", "/www"]\n'
-)
+DOCKERFILE = 'FROM busybox:1\nCOPY index.html /www/index.html\nCMD ["httpd", "-f", "-p", "80", "-h", "/www"]\n'
 
 
 def test_a_changed_image_replaces_the_replicas(raftyard: Raftyard, tmp_path: Path):

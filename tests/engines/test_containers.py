@@ -151,9 +151,7 @@ def test_ports_are_published_where_addresses_are_out_of_reach(containers: Docker
     containers._api.publishes_at = "127.0.0.1"  # as with rootless engines and Docker Desktop
     ports, check = (HostPort(published=0, target=8080, mode="ingress"),), Healthcheck(tcp=8081)
     script = "httpd -p 8081; exec httpd -f -p 8080"
-    id = containers.create(
-        container(1, "sh", "-c", script, working_dir="/etc", ports=ports, healthcheck=check)
-    )
+    id = containers.create(container(1, "sh", "-c", script, working_dir="/etc", ports=ports, healthcheck=check))
     one = seen(containers, id)
     assert one.address == "127.0.0.1" and [inside for inside, _ in one.ports] == [8080, 8081]
     for _, port in one.ports:
@@ -228,9 +226,7 @@ def test_the_machine_is_out_of_reach_unless_a_setting_allows_it(containers: Dock
     (tmp_path / "data" / "way-out").symlink_to("/")
     refusals = {
         "ALLOW_PRIVILEGED": {"privileged": True},
-        "ALLOW_MOUNTS": {
-            "volumes": (Mount(type="bind", source=f"{tmp_path}/data/way-out/etc", target="/x"),)
-        },
+        "ALLOW_MOUNTS": {"volumes": (Mount(type="bind", source=f"{tmp_path}/data/way-out/etc", target="/x"),)},
         "ALLOW_MOUNTS=.*/run/docker.sock": {"volumes": (Mount(type="bind", source="/run/docker.sock", target="/x"),)},
     }
     containers._access._policy = Policy(mounts=(f"{tmp_path}/data",))
@@ -270,9 +266,7 @@ def test_two_installations_share_nothing_by_accident_and_one_that_is_gone_leaves
     volumes = (Mount(source="db", target="/data"),)
     first = containers.create(container(1, "sh", "-c", "echo kept > /data/file", volumes=volumes))
     ended(containers, first)
-    read = msgspec.structs.replace(
-        container(1, "cat", "/data/file", volumes=volumes), key=ReplicaKey("home2", "0", 1)
-    )
+    read = msgspec.structs.replace(container(1, "cat", "/data/file", volumes=volumes), key=ReplicaKey("home2", "0", 1))
     for what, spec in (("volume shop_db", read.spec), ("network shop_default", container(1, "true").spec)):
         with pytest.raises(EngineRefused, match=f"the {what} is in use by another Raftyard"):
             other.create(msgspec.structs.replace(read, spec=spec))
@@ -312,9 +306,7 @@ def test_a_replica_has_its_fixed_address_in_a_network_of_an_exact_name(container
         ipv4_address="10.211.5.7",
         subnets=(Subnet(subnet="10.211.5.0/24", gateway="10.211.5.1"),),
     )
-    lines = told(
-        containers, "sh", "-c", "ip -4 addr show eth0 | grep inet", networks={"raftyard-lan": network}
-    )
+    lines = told(containers, "sh", "-c", "ip -4 addr show eth0 | grep inet", networks={"raftyard-lan": network})
     assert "10.211.5.7/24" in lines[0]
 
 

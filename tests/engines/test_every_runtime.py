@@ -54,8 +54,12 @@ def test_a_replica_runs_until_it_is_stopped_and_is_seen_until_it_is_removed(case
     one = seen(case.runtime, id)
     assert (one.state, one.whole, one.has_run, one.exit_code) == ("running", True, True, None)
     assert (one.key, one.digest, one.node, one.service, one.slot) == (
-        case.wanted().key, "d1", "node_0", "shop_web", 1,
-    )  # fmt: skip
+        case.wanted().key,
+        "d1",
+        "node_0",
+        "shop_web",
+        1,
+    )
 
     case.runtime.stop(id, "")
     assert ended(case.runtime, id).exit_code == 5
@@ -148,9 +152,7 @@ def test_a_check_runs_in_the_replica(case: Case):
 def test_a_check_that_takes_too_long_is_ended_with_all_that_it_started(case: Case):
     one = until(
         lambda: (
-            seen(case.runtime, case.create())
-            if not case.runtime.list_replicas()
-            else case.runtime.list_replicas()[0]
+            seen(case.runtime, case.create()) if not case.runtime.list_replicas() else case.runtime.list_replicas()[0]
         )
     )
     slow = Healthcheck(test=("CMD-SHELL", "sleep 4321; true"), timeout_s=0.5)

@@ -155,7 +155,5 @@ def test_a_local_image_is_pinned_by_its_id_or_name(containers: DockerRuntime):
 
 
 def test_pull_policy_never_refuses_what_is_not_here(containers: DockerRuntime):
-    with pytest.raises(
-        EngineRefused, match="image nosuch is not on this machine, and its pull_policy is `never`"
-    ):
+    with pytest.raises(EngineRefused, match="image nosuch is not on this machine, and its pull_policy is `never`"):
         containers.images.pin(ServiceSpec(image="nosuch", pull_policy="never"), lambda progress: None)

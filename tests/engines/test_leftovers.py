@@ -81,9 +81,7 @@ def test_nothing_is_removed_while_a_server_without_data_runs(tmp_path: Path):
         assert seen(runtime, id).state == "running"
 
 
-def test_containers_are_removed_and_other_installations_keep_theirs(
-    containers: DockerRuntime, tmp_path: Path
-):
+def test_containers_are_removed_and_other_installations_keep_theirs(containers: DockerRuntime, tmp_path: Path):
     home = uuid.uuid4().hex
     other = DockerRuntime(containers._api.url, home, tmp_path / "other")
     replica = wanted(1, kind="container", image="busybox:1", stack="", init=False, stop_signal="SIGKILL")

@@ -81,9 +81,7 @@ class Client:
 
     def end(self) -> None:
         """Write no more."""
-        subprocess.run(
-            ["docker", "--host", self._host.engine_url, "kill", self._id], capture_output=True, check=False
-        )
+        subprocess.run(["docker", "--host", self._host.engine_url, "kill", self._id], capture_output=True, check=False)
 
     def missing(self) -> set[int]:
         """What was acknowledged by now and is not there."""
@@ -96,9 +94,7 @@ def raftyard(host: Host, *words: str) -> str:
     """The output of a command on this host."""
     program = str(Path(sys.executable).with_name("raftyard"))
     environment = os.environ | {"DEFAULT_HOST": host.address, "TOKEN": "benchmark"}
-    ran = subprocess.run(
-        [program, *words], env=environment, capture_output=True, text=True, timeout=300, check=False
-    )
+    ran = subprocess.run([program, *words], env=environment, capture_output=True, text=True, timeout=300, check=False)
     assert ran.returncode == 0, f"raftyard {' '.join(words)}: {ran.stdout}{ran.stderr}"
     return ran.stdout
 
@@ -172,9 +168,7 @@ def test_databases_move_without_losing_an_acknowledged_write(
         client.goes_on()
     assert places(cluster, "redis") == places(cluster, "postgres") == [target]
     print(raftyard(hosts[0], "node", "drain", target, "--move-volumes"))
-    until(
-        lambda: all(places(cluster, database) not in ([], [target]) for database in COMMANDS), PATIENCE_S
-    )
+    until(lambda: all(places(cluster, database) not in ([], [target]) for database in COMMANDS), PATIENCE_S)
     for client in clients:
         client.goes_on()
         assert client.missing() == set()
@@ -185,9 +179,7 @@ def test_databases_move_without_losing_an_acknowledged_write(
 
 
 @pytest.mark.release("long-host-tests")
-def test_no_failure_of_a_host_loses_an_acknowledged_write(
-    cluster: SharedCluster, clients: list[Client]
-) -> None:
+def test_no_failure_of_a_host_loses_an_acknowledged_write(cluster: SharedCluster, clients: list[Client]) -> None:
     """Databases wait for the host with their data: after a partition, a reboot and a power failure."""
     first, home, last = cluster.hosts
     for client in clients:

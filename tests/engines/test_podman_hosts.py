@@ -54,9 +54,7 @@ def stack(nodes: dict[str, str]) -> dict[str, object]:
     serves = {"command": ["sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp"]}
     web = usual | {"command": ["sleep", "100000"], "networks": ["front", "back"], "deploy": {"mode": "global"}}
     others = {
-        name: usual
-        | serves
-        | {"networks": ["back"], "deploy": {"placement": {"constraints": [f"node.id == {node}"]}}}
+        name: usual | serves | {"networks": ["back"], "deploy": {"placement": {"constraints": [f"node.id == {node}"]}}}
         for name, node in nodes.items()
     }
     return {"services": {"web": web} | others, "networks": {"front": {}, "back": {"internal": True}}}

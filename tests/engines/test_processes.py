@@ -31,9 +31,7 @@ os.kill(os.getpid(), signal.SIGKILL)
 """
 
 
-def test_replicas_outlive_a_killed_program_and_keep_their_exit_codes(
-    tmp_path: Path, processes: ProcessRuntime
-):
+def test_replicas_outlive_a_killed_program_and_keep_their_exit_codes(tmp_path: Path, processes: ProcessRuntime):
     environment = os.environ | {"PYTHONPATH": HARNESSES}
     ran = subprocess.run([sys.executable, "-c", STARTS_AND_DIES, tmp_path], env=environment, check=False)
     assert ran.returncode == -signal.SIGKILL
@@ -69,9 +67,7 @@ def test_options_that_processes_do_not_support_are_refused_by_name(processes: Pr
         processes.create(wanted(1, "true", privileged=True, cap_drop=("ALL",)))
 
 
-def test_the_programs_own_environment_is_not_handed_on(
-    processes: ProcessRuntime, monkeypatch: pytest.MonkeyPatch
-):
+def test_the_programs_own_environment_is_not_handed_on(processes: ProcessRuntime, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setenv("AUTH_TOKEN", "secret")
     lines = output(processes, processes.create(wanted(1, "env", env={"a.b": "1", "C": "x y"})))
     assert "a.b=1" in lines and "C=x y" in lines
@@ -95,17 +91,13 @@ def test_a_named_volume_outlives_its_replicas(processes: ProcessRuntime):
 
 def test_every_replica_has_its_own_port_for_a_published_one(processes: ProcessRuntime):
     ports = (HostPort(published=80, target=8080, mode="ingress"),)
-    ids = [
-        processes.create(wanted(task, "sh", "-c", "echo $PORT $PORT_8080", ports=ports)) for task in (1, 2)
-    ]
+    ids = [processes.create(wanted(task, "sh", "-c", "echo $PORT $PORT_8080", ports=ports)) for task in (1, 2)]
     told = [output(processes, id)[0].split() for id in ids]
     assert [[str(port) for _, port in seen(processes, id).ports] * 2 for id in ids] == told
     assert told[0] != told[1]
 
 
-def test_only_the_end_of_much_output_is_stored_and_none_of_that_is_lost(
-    processes: ProcessRuntime, tmp_path: Path
-):
+def test_only_the_end_of_much_output_is_stored_and_none_of_that_is_lost(processes: ProcessRuntime, tmp_path: Path):
     loud = "import os; [os.write(1, b'%07d\\n' % i) for i in range(400_000)]"
     logging = Logging(max_size_mib=1, max_files=2)
     id = processes.create(wanted(1, sys.executable, "-c", loud, logging=logging))
@@ -127,9 +119,7 @@ def test_a_replica_that_uses_too_much_memory_is_ended_and_says_so(processes: Pro
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
 def test_a_process_runs_as_its_user_within_its_ulimits(processes: ProcessRuntime):
     limits = {"nofile": Ulimit(soft=100, hard=200)}
-    id = processes.create(
-        wanted(1, "sh", "-c", "id -u; ulimit -n; ulimit -Hn", user="nobody", ulimits=limits)
-    )
+    id = processes.create(wanted(1, "sh", "-c", "id -u; ulimit -n; ulimit -Hn", user="nobody", ulimits=limits))
     assert output(processes, id) == ["65534", "100", "200"]
 
 

@@ -43,7 +43,7 @@ def test_only_requests_to_a_bad_canary_fail(site: ReleasedSite) -> None:
 @pytest.mark.release("takeovers")
 @pytest.mark.parametrize("raftyard", ["docker"], indirect=True)
 def test_the_successor_of_a_single_replica_gets_its_names_and_can_listen_at_that_of_the_service(
-    site: ReleasedSite
+    site: ReleasedSite,
 ) -> None:
     program = SERVE + ' -p $$(ping -c 1 -w 1 web | head -n 1 | grep -oE "([0-9]+[.]){3}[0-9]+"):80'
     site.release("one", replicas=1)

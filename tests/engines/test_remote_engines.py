@@ -50,9 +50,7 @@ def ssh(engine: RemoteEngine) -> Iterator[None]:
 
 @pytest.mark.parametrize("url", [f"tcp://{THERE}:2376", "ssh://remote"])
 @pytest.mark.usefixtures("ssh")
-def test_containers_on_another_machine_work_as_local_ones_do(
-    engine: RemoteEngine, tmp_path: Path, url: str
-) -> None:
+def test_containers_on_another_machine_work_as_local_ones_do(engine: RemoteEngine, tmp_path: Path, url: str) -> None:
     runtime = DockerRuntime(url, HOME, tmp_path, certs=str(engine.certs))
     server = container(
         *("sh", "-c", "cat /etc/greeting; exec httpd -f -p 8080 -h /etc"),
@@ -72,9 +70,7 @@ def test_containers_on_another_machine_work_as_local_ones_do(
         assert ChannelClient(runtime, one, "echo", "quick", stdin=True).exchange(b"") == (0, b"quick\n", b"")
         runtime.kill(id)
         assert output(runtime, id) == ["hello"]
-        with pytest.raises(
-            EngineRefused, match="/srv cannot be mounted, because the container engine is on another"
-        ):
+        with pytest.raises(EngineRefused, match="/srv cannot be mounted, because the container engine is on another"):
             runtime.create(container("true", volumes=(Mount(type="bind", source="/srv", target="/srv"),)))
     finally:
         clear(runtime)
@@ -127,9 +123,7 @@ def test_an_engine_with_two_addresses_is_refused(engine: RemoteEngine, tmp_path:
 @pytest.mark.usefixtures("ssh")
 def test_the_reason_why_ssh_cannot_connect_is_reported(tmp_path: Path) -> None:
     stranger = DockerRuntime("ssh://nobody@remote", HOME, tmp_path)
-    with pytest.raises(
-        EngineAway, match=r"ssh://nobody@remote does not answer: .*Permission denied \(publickey"
-    ):
+    with pytest.raises(EngineAway, match=r"ssh://nobody@remote does not answer: .*Permission denied \(publickey"):
         stranger.list_replicas()
 
 
@@ -224,19 +218,13 @@ def test_services_on_engines_of_two_machines_find_each_other(engine: RemoteEngin
 
 def containers_of(engine: RemoteEngine) -> list[str]:
     """The host names of the containers there."""
-    return subprocess.run(
-        engine.docker("ps", "-q"), capture_output=True, text=True, check=True
-    ).stdout.split()
+    return subprocess.run(engine.docker("ps", "-q"), capture_output=True, text=True, check=True).stdout.split()
 
 
 def answering(port: int) -> str:
     """The host name of the replica that answers a request."""
     asked = ["curl", "-s", "--max-time", "20", f"http://127.0.0.1:{port}/cgi-bin/index.cgi"]
-    return (
-        subprocess.run(asked, capture_output=True, text=True, check=False)
-        .stdout.removeprefix("Hostname: ")
-        .strip()
-    )
+    return subprocess.run(asked, capture_output=True, text=True, check=False).stdout.removeprefix("Hostname: ").strip()
 
 
 def running(yard: YardProcess) -> list[int]:
@@ -249,8 +237,6 @@ def raftyard(yard: YardProcess, *words: str) -> str:
     """What a command prints that speaks to this server."""
     environment = os.environ | {"PORT": str(yard.base)}
     command = [str(Path(sys.executable).with_name("raftyard")), *words]
-    ran = subprocess.run(
-        command, cwd=yard.folder, env=environment, capture_output=True, text=True, check=False
-    )
+    ran = subprocess.run(command, cwd=yard.folder, env=environment, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stdout + ran.stderr
     return ran.stdout

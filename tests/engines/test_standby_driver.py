@@ -81,9 +81,7 @@ def test_a_standby_takes_over_with_all_rows_and_the_plain_image_starts_on_its_da
 
 
 @pytest.mark.release("standby-driver")
-def test_the_image_creates_a_new_database_with_the_users_settings(
-    members: list[DriverMember], tmp_path: Path
-) -> None:
+def test_the_image_creates_a_new_database_with_the_users_settings(members: list[DriverMember], tmp_path: Path) -> None:
     (tmp_path / "user").write_text("shop")
     (tmp_path / "rows.sql").write_text("create table rows as select 1 as n")
     for member in members:

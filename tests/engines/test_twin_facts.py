@@ -1,6 +1,6 @@
 """The twin test for a project with many settings: after a takeover, Docker describes it as it did under Compose.
 
-    bash .ci/long twin
+bash .ci/long twin
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The twin test with real programs: Traefik in front of two projects, and RabbitMQ with a durable message.
 
-    bash .ci/long twin
+bash .ci/long twin
 """
 
 from __future__ import annotations

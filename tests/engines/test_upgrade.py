@@ -1,6 +1,6 @@
 """A cluster of a released version with running stacks is upgraded host by host, as docs/install.md says.
 
-    bash .ci/long upgrades
+bash .ci/long upgrades
 """
 
 from __future__ import annotations

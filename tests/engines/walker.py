@@ -105,9 +105,7 @@ class Walker(Reader):
     def _check_loops(self, told: Told) -> None:
         for loop in self._loops:
             error = (self.folder / "errors").read_text()
-            assert loop.poll() is None, (
-                f"a request failed by the end of {told.place}: $ {told.command}\n{error}"
-            )
+            assert loop.poll() is None, f"a request failed by the end of {told.place}: $ {told.command}\n{error}"
 
     def _check_visits(self, told: Told) -> None:
         """The page's database counts them in a volume, so no replacement may begin anew."""

@@ -19,9 +19,7 @@ def pack_requirements(name: str, extras: tuple[str, ...], folder: Path) -> None:
         name, extras = left.pop()
         for line in distribution(name).requires or ():
             needed = Requirement(line)
-            is_needed = any(
-                not needed.marker or needed.marker.evaluate({"extra": one}) for one in ("", *extras)
-            )
+            is_needed = any(not needed.marker or needed.marker.evaluate({"extra": one}) for one in ("", *extras))
             if is_needed and needed.name not in seen:
                 seen.add(needed.name)
                 pack(distribution(needed.name), folder)
@@ -30,10 +28,7 @@ def pack_requirements(name: str, extras: tuple[str, ...], folder: Path) -> None:
 
 def pack(installed: Distribution, folder: Path) -> None:
     """As it was before pip has installed it."""
-    tags = [
-        line.split("-")
-        for line in re.findall(r"^Tag: (\S+)", installed.read_text("WHEEL") or "", re.MULTILINE)
-    ]
+    tags = [line.split("-") for line in re.findall(r"^Tag: (\S+)", installed.read_text("WHEEL") or "", re.MULTILINE)]
     tag = "-".join([".".join(dict.fromkeys(parts)) for parts in zip(*tags, strict=True)])
     name = installed.metadata["Name"].replace("-", "_").replace(".", "_")
     with ZipFile(folder / f"{name}-{installed.version}-{tag}.whl", "w") as wheel:

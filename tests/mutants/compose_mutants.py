@@ -8,23 +8,34 @@ NAMES = Simulation("stories of names", stories.test_containers_have_their_names_
 
 KEPT_CONTAINERS: dict[str, Mutant] = {
     "starts a kept container without the checks of its data": (
-        "_start_replica", "_find_obstacle(checks,", "_find_obstacle(checks if kept is None else checks[:1],",
+        "_start_replica",
+        "_find_obstacle(checks,",
+        "_find_obstacle(checks if kept is None else checks[:1],",
         kept.test_a_kept_container_waits_for_another_writer,
         kept.test_kept_containers_do_not_start_while_an_heir_might_have_taken_over,
     ),
     "loses container_name in an update": (
-        "listed", "if not name or", "if not name or self._table.wanted[replica.key].spec.container_name or", NAMES,
+        "listed",
+        "if not name or",
+        "if not name or self._table.wanted[replica.key].spec.container_name or",
+        NAMES,
     ),
     "keeps a container that the fence has stopped": (
-        "_can_keep", " or self._is_fenced(container.key)", "",
+        "_can_keep",
+        " or self._is_fenced(container.key)",
+        "",
         kept.test_containers_that_the_fence_has_stopped_are_removed,
     ),
     "keeps the containers of standbys": (
-        "_keeps_containers", " or service.spec.standbys", "",
+        "_keeps_containers",
+        " or service.spec.standbys",
+        "",
         kept.test_members_of_a_database_with_standbys_always_get_new_containers,
     ),
     "does not tell a host that its container is superseded": (
-        "tell_hosts", "tables.nodes.among(tables.nodes.is_real)", "()",
+        "tell_hosts",
+        "tables.nodes.among(tables.nodes.is_real)",
+        "()",
         kept.test_a_container_that_is_superseded_is_removed,
     ),
 }

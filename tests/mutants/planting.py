@@ -71,8 +71,4 @@ def definitions(node: ast.AST, name: str, lines: list[str]) -> Iterator[tuple[tu
 @cache
 def texts() -> dict[Path, str]:
     folders = ("actors", "api", "cli", "raftyard")
-    return {
-        file: file.read_text(encoding="utf-8")
-        for top in folders
-        for file in sorted((ROOT / top).rglob("*.py"))
-    }
+    return {file: file.read_text(encoding="utf-8") for top in folders for file in sorted((ROOT / top).rglob("*.py"))}

@@ -32,9 +32,7 @@ ALL |= STANDBYS
 CASES = [(name, check) for name, (_, _, _, *checks) in ALL.items() for check in checks]
 
 
-@pytest.mark.parametrize(
-    ("mutant", "check"), CASES, ids=[f"{name}: {name_of(check)}" for name, check in CASES]
-)
+@pytest.mark.parametrize(("mutant", "check"), CASES, ids=[f"{name}: {name_of(check)}" for name, check in CASES])
 def test_a_mutant_is_noticed(mutant: str, check: Check) -> None:
     name, right, wrong, *_ = ALL[mutant]
     try:
@@ -51,7 +49,5 @@ def test_a_mutant_is_noticed(mutant: str, check: Check) -> None:
 
 def test_every_pitfall_has_a_mutant_and_a_test() -> None:
     for number, (_, *mutants) in PITFALLS.items():
-        tests = [
-            check for mutant in mutants for check in MUTANTS[mutant][3:] if not isinstance(check, Simulation)
-        ]
+        tests = [check for mutant in mutants for check in MUTANTS[mutant][3:] if not isinstance(check, Simulation)]
         assert tests, f"no test notices {number}"

@@ -153,9 +153,7 @@ def names_lock_nothing(patch: Patch) -> None:
 
 
 def nodes_seem_twice_as_large(patch: Patch) -> None:
-    patch.setattr(
-        NodeTable, "room", lambda self: Room(["slots"], (2 * self.capacity - self.used)[None], self.open)
-    )
+    patch.setattr(NodeTable, "room", lambda self: Room(["slots"], (2 * self.capacity - self.used)[None], self.open))
 
 
 def load_is_forgotten(patch: Patch) -> None:
@@ -314,9 +312,7 @@ def test_a_wrong_cluster_breaks_its_promise(
         bug(monkeypatch)
     except (AttributeError, NoLongerApplies) as error:
         pytest.skip(f"mutant no longer applies: {bug.__name__}: {error}")
-    outcome = next(
-        (outcome for seed in range(10) if not (outcome := played(steps, head, seed=seed)).passed), None
-    )
+    outcome = next((outcome for seed in range(10) if not (outcome := played(steps, head, seed=seed)).passed), None)
     if missing:
         pytest.skip(f"mutant no longer applies: {bug.__name__}: {missing[0]}")
     assert outcome is not None and outcome.failure is not None, "nobody noticed on ten seeds"

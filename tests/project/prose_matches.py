@@ -105,8 +105,11 @@ class Module:
             case ast.Constant(value=str(text)):
                 return [text]
             case ast.Name(id=name):
-                return [text for module, value, scope in self._look_up(name, function, depth)
-                        for text in module._texts(value, scope, depth - 1)]
+                return [
+                    text
+                    for module, value, scope in self._look_up(name, function, depth)
+                    for text in module._texts(value, scope, depth - 1)
+                ]
             case ast.Attribute(value=ast.Name(id=owner), attr=name) if name.isupper():
                 module = self._others.get("/".join(self._imports.get(owner, ())) + ".py", self)
                 return module._texts(ast.Name(id=name), "", depth)
@@ -123,9 +126,12 @@ class Module:
             case ast.Call(func=ast.Name(id="frozenset" | "set" | "tuple") | ast.Attribute(attr="escape"), args=parts):
                 return of(*parts)
             case ast.Subscript(value=ast.Name(id=name)) if name.isupper():
-                return [text for module, table, scope in self._look_up(name, function, depth)
-                        for value in getattr(table, "values", [table])
-                        for text in module._texts(value, scope, depth - 1)]
+                return [
+                    text
+                    for module, table, scope in self._look_up(name, function, depth)
+                    for value in getattr(table, "values", [table])
+                    for text in module._texts(value, scope, depth - 1)
+                ]
         return []
 
     def _look_up(self, name: str, function: str, depth: int) -> list[tuple[Module, ast.expr, str]]:

@@ -24,9 +24,7 @@ def public_names(module: ModuleType) -> set[str]:
         match node:
             case ast.ImportFrom(level=level, names=aliases) if level:
                 names |= {alias.asname or alias.name for alias in aliases}
-            case (
-                ast.ClassDef(name=name) | ast.FunctionDef(name=name) | ast.AnnAssign(target=ast.Name(id=name))
-            ):
+            case ast.ClassDef(name=name) | ast.FunctionDef(name=name) | ast.AnnAssign(target=ast.Name(id=name)):
                 names.add(name)
             case ast.Assign(targets=targets):
                 names |= {target.id for target in targets if isinstance(target, ast.Name)}

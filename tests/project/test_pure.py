@@ -31,14 +31,10 @@ def breaches(source: str) -> Iterator[str]:
 @pytest.mark.slow
 def test_the_pure_folders_do_not_depend_on_hash_order() -> None:
     texts = {file: file.read_text(encoding="utf-8") for file in FILES}
-    assert not [
-        f"{file.relative_to(ROOT)} {text}" for file, source in texts.items() for text in breaches(source)
-    ]
+    assert not [f"{file.relative_to(ROOT)} {text}" for file, source in texts.items() for text in breaches(source)]
 
 
-@pytest.mark.parametrize(
-    "source", ["hash('a')", "for x in {1, 2}: f(x)", "[x for x in set(y)]", "key = id(node)"]
-)
+@pytest.mark.parametrize("source", ["hash('a')", "for x in {1, 2}: f(x)", "[x for x in set(y)]", "key = id(node)"])
 def test_a_breach_is_found(source: str) -> None:
     assert list(breaches(source))
 

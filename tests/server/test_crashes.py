@@ -103,9 +103,14 @@ def test_a_lost_or_doubled_or_late_answer_would_be_seen() -> None:
         for kind, text, start, known in operations:
             shared.note("a", "s", kind, text, start, known)
             shared.history[-1] = Operation(
-                client="a", key="s", kind=kind, start=start, end=start + 1 if known else None,
-                argument=text if kind == "put" else None, result=text or None if kind == "get" else None,
-            )  # fmt: skip
+                client="a",
+                key="s",
+                kind=kind,
+                start=start,
+                end=start + 1 if known else None,
+                argument=text if kind == "put" else None,
+                result=text or None if kind == "get" else None,
+            )
         return shared
 
     def service(text: str, version: int) -> dict[str, dict[str, Any]]:

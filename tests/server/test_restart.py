@@ -33,9 +33,7 @@ def place(it: Program, name: str, replicas: int) -> dict[str, object]:
 
 
 def replicas(it: Program) -> dict[str, int]:
-    return {
-        service["name"]: service["replicas"] for service in it.call("GET", "/clusters/0/state")[1]["services"]
-    }
+    return {service["name"]: service["replicas"] for service in it.call("GET", "/clusters/0/state")[1]["services"]}
 
 
 def test_everything_is_there_again_after_a_stop_and_after_a_kill(tmp_path: Path) -> None:

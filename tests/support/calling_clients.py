@@ -53,9 +53,7 @@ class CallingClient(Thread):
         """The executed call; None: nobody knows. Any other answer is a failure of the test."""
         wait_s = self._it.wait_s
         path = f"/clusters/0/service?wait=executed&timeout={wait_s:g}s"
-        status, answer = self._it.call(
-            "POST", path, {"container": container}, key=key, timeout_s=1.6 * wait_s
-        )
+        status, answer = self._it.call("POST", path, {"container": container}, key=key, timeout_s=1.6 * wait_s)
         if status == 200 and answer["status"] == "executed":
             return dict(answer)
         if status not in (0, 200, 202, 503, 504):
@@ -115,9 +113,7 @@ class Shared:
     def note(self, client: str, key: str, kind: str, text: str, start: float, heard: bool) -> None:
         argument, result = (text, None) if kind == "put" else (None, text or None)
         end = time.monotonic() if heard else None
-        operation = Operation(
-            client=client, key=key, kind=kind, argument=argument, result=result, start=start, end=end
-        )
+        operation = Operation(client=client, key=key, kind=kind, argument=argument, result=result, start=start, end=end)
         with self._lock:
             self.history.append(operation)
 
@@ -217,9 +213,7 @@ def check_insisting(known: dict[str, dict[str, Any]], clients: list[Insisting]) 
         assert indexes == sorted(set(indexes)), "acknowledged in the order of the log, each at its own place"
         assert len({call for call, _ in client.acknowledged}) == client.sent
         service = known[client.service]
-        assert service["version"] == client.sent, (
-            f"{client.service}: {service['version']} of {client.sent} applied"
-        )
+        assert service["version"] == client.sent, f"{client.service}: {service['version']} of {client.sent} applied"
         assert service["replicas"] == Insisting.wanted(client.sent)
 
 

@@ -86,9 +86,7 @@ class ImageStore:
         if reference.startswith("sha256:"):
             return next((one for one in sorted(self.contents()) if self._id(one) == reference), None)
         if "@" in reference:
-            return next(
-                (one for one in sorted(self.contents()) if reference in self._repo_digests(one)), None
-            )
+            return next((one for one in sorted(self.contents()) if reference in self._repo_digests(one)), None)
         return self.names.get(reference)
 
     def content_of(self, reference: str) -> str:
@@ -124,9 +122,7 @@ class ImageStore:
         if not self.registry.is_there:
             raise EngineFailure(500, "dial tcp: connection refused")
         known = self.registry.images
-        content = known.get(reference) or next(
-            (one for one in sorted(known.values()) if digest(one) == tag), None
-        )
+        content = known.get(reference) or next((one for one in sorted(known.values()) if digest(one) == tag), None)
         if content is None:
             yield {"errorDetail": {"message": "manifest unknown"}}
             return

@@ -179,9 +179,10 @@ EXAMPLES = {
         {"trouble": "limits"}
     )[0],
     "1 replica of db cannot start: the volume shop_data is on a host that has left.": service(
-        "db", 1, pending=1, data=DataProblem(
-            kind="away", volume="shop_data", where="on a host that has left", has_backups=True
-        ),
+        "db",
+        1,
+        pending=1,
+        data=DataProblem(kind="away", volume="shop_data", where="on a host that has left", has_backups=True),
     ),
     "The volume shop_data is being restored on node_1.": problem("volume-restoring", **BACKUP, node="node_1"),
     "shop_data could not be restored.": problem("restore-failed", **BACKUP, reason="Wrong password."),
@@ -302,9 +303,7 @@ EXAMPLES = {
         running=3, notice=BrokenCheck(CheckFailed(code=127, output="sh: curl: not found"))
     ),
     "web has exited with code 1.": service(replicas=1, given_up=1, runs_once=True, exit=EXIT),
-    "The cluster has no leader, so nothing can be changed.": problem(
-        "no-leader", reason="An election is needed."
-    ),
+    "The cluster has no leader, so nothing can be changed.": problem("no-leader", reason="An election is needed."),
     "This host has stopped shop, because it cannot reach the host that it may fail over to.": problem(
         "fence-closed", stack="shop"
     ),
@@ -315,9 +314,7 @@ EXAMPLES = {
         "cannot-load", failed="big", problem="log.db is damaged"
     ),
     "Other machines may use this server without encryption.": problem("plain-http"),
-    "The leader cannot report problems, because its host has an older version of Raftyard.": problem(
-        "old-version"
-    ),
+    "The leader cannot report problems, because its host has an older version of Raftyard.": problem("old-version"),
     "The container engine does not respond.": engine(away="connection refused"),
     "The disk of /var/lib/docker is nearly full: 900 MiB of 80.0 GiB are free.": engine(
         disks=[
@@ -351,9 +348,7 @@ EXAMPLES = {
         update_message="1 of 3 replicas failed; paused until …",
         exit=EXIT,
     ),
-    "The rollback of web failed.": service(
-        update="rollback_paused", update_message="1 of 3 replicas failed; …"
-    ),
+    "The rollback of web failed.": service(update="rollback_paused", update_message="1 of 3 replicas failed; …"),
     f"web cannot start: {REFUSED}.": service(
         is_rejected=True, exit=Exit(task=7, slot=1, reason=f"{REFUSED}. {ALLOWED}")
     ),
@@ -370,9 +365,7 @@ EXAMPLES = {
     "2 replicas of encoder cannot be placed: no node has the label gpu=yes.": service(
         "encoder", 2, pending=2, obstacle=on_five_nodes("constraints", label="gpu=yes")
     ),
-    "1 replica of web cannot be placed: no node is suitable.": service(
-        pending=1, obstacle=on_five_nodes("gpu")
-    ),
+    "1 replica of web cannot be placed: no node is suitable.": service(pending=1, obstacle=on_five_nodes("gpu")),
     "1 replica of web cannot be placed: no node has room.": service(
         pending=1, obstacle=on_five_nodes("slots", is_room=True)
     ),
@@ -453,16 +446,12 @@ EXAMPLES = {
     "The certificate of shop.test cannot be renewed, and expires in 20 days.": certificate(
         left_s=20 * 86_400, problem="the certificate authority says: no answer; let the authority reach port 80"
     ),
-    "2 replicas of web are unhealthy.": engine(
-        unhealthy={"web": {"replicas": 2, "problem": "curl: not found"}}
-    ),
+    "2 replicas of web are unhealthy.": engine(unhealthy={"web": {"replicas": 2, "problem": "curl: not found"}}),
     "The volume shop_files of web keeps its old options, although different options are configured.": engine(
         outdated_volumes={"shop_files": "web"}
     ),
     "Services have no addresses of their own on this host.": engine(no_addresses="the program nft is missing"),
-    "Notifications do not reach ops.": problem(
-        "receiver-away", receiver="ops", reason="It answers with status 404."
-    ),
+    "Notifications do not reach ops.": problem("receiver-away", receiver="ops", reason="It answers with status 404."),
     "The last update of web failed and was rolled back.": service(
         update="rollback_completed", update_message="1 of 3 replicas failed; rolled back"
     ),

@@ -179,9 +179,7 @@ class Reader:
         self._served: subprocess.Popen[bytes] | None = None
         scripts = sysconfig.get_path("scripts")
         self._environment = {
-            name: value
-            for name, value in os.environ.items()
-            if name not in OURS and not name.startswith("PYTEST")
+            name: value for name, value in os.environ.items() if name not in OURS and not name.startswith("PYTEST")
         }
         self._environment |= {
             "PATH": f"{scripts}:{os.environ['PATH']}",
@@ -227,12 +225,8 @@ class Reader:
                 assert is_known, (
                     f"{block.place}: tests/support/reader.py does not know what a block of {block.kind!r} is"
                 )
-                lines = [
-                    line for line in block.text.splitlines() if line.removeprefix("$ ").startswith(WORDS)
-                ]
-                assert not lines, (
-                    f"{block.place}: the commands of a block of {block.kind!r} are not run: {lines}"
-                )
+                lines = [line for line in block.text.splitlines() if line.removeprefix("$ ").startswith(WORDS)]
+                assert not lines, f"{block.place}: the commands of a block of {block.kind!r} are not run: {lines}"
         for told in commands_of(block):
             if block.kind != "yaml" or told.command not in self._typed:
                 self.type(told)
@@ -244,9 +238,7 @@ class Reader:
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(self._here(block.text), encoding="utf-8")
         else:
-            assert block.kind == "python", (
-                f"{block.place}: under which name is this saved? {paragraph!r} names none"
-            )
+            assert block.kind == "python", f"{block.place}: under which name is this saved? {paragraph!r} names none"
             exec(compile(block.text, block.place, "exec"), {"__name__": "documentation"})
 
     def type(self, told: Told) -> None:
@@ -363,9 +355,7 @@ def quick(command: str) -> str:
 def is_shown(shown: str, printed: str) -> bool:
     """Whether a page shows what was printed, but for what varies and what it leaves out."""
     lines = [
-        r"(?:.*\n)*?"
-        if line in ("...", "…")
-        else ".*".join(map(re.escape, re.split(r"\.\.\.|…", line))) + r"\n"
+        r"(?:.*\n)*?" if line in ("...", "…") else ".*".join(map(re.escape, re.split(r"\.\.\.|…", line))) + r"\n"
         for line in map(str.strip, masked(shown).splitlines())
     ]
     there = "".join(f"{line.strip()}\n" for line in masked(printed).splitlines())

@@ -127,9 +127,7 @@ def free_base() -> int:
     worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % 8
     first = 12_000 + worker * 2_000
     for base in range(first + os.getpid() % 10 * 100, first + 1_900, 100):
-        is_whole = all(
-            is_free(base + offset) for offset in (0, 1, 2, 3, 4, 5, 99, 101, 102, 103, 104, 105, 201)
-        )
+        is_whole = all(is_free(base + offset) for offset in (0, 1, 2, 3, 4, 5, 99, 101, 102, 103, 104, 105, 201))
         if is_whole and is_ours(base):
             return base
     raise AssertionError(f"no free ports from {first} to {first + 2000}")

@@ -48,9 +48,7 @@ class WaitingCommand:
 
     __slots__ = ("about", "command", "done", "expires", "rules", "sequence")
 
-    def __init__(
-        self, command: bytes, rules: int, done: Applied, expires: float | None, about: About | None
-    ) -> None:
+    def __init__(self, command: bytes, rules: int, done: Applied, expires: float | None, about: About | None) -> None:
         self.sequence = 0
         self.command = command
         self.rules = rules

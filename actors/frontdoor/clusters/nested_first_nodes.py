@@ -59,9 +59,7 @@ class NestedFirstNodes:
         ]
         self._ask(record, commands.CreateCluster(id=record, nodes=tuple(nodes)))
 
-    def forget_removed(
-        self, parent: str, lives: tuple[int, ...], last: int, children: dict[str, int]
-    ) -> None:
+    def forget_removed(self, parent: str, lives: tuple[int, ...], last: int, children: dict[str, int]) -> None:
         """Remove the records of the parent's services that no longer exist. `children` are the others, with their
         versions. The sender does not know services that are newer than `last`."""
         for record in self._known or ():

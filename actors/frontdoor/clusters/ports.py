@@ -28,9 +28,7 @@ class ClusterPorts:
         self._settings, self._homes, self._hosts = settings, homes, hosts
         self._ports: Ports | None = settings.ports
 
-    def place(
-        self, cluster: str, wanted: tuple[AddNodeRequest, ...], opened: list[NodeSpec]
-    ) -> tuple[NodeSpec, ...]:
+    def place(self, cluster: str, wanted: tuple[AddNodeRequest, ...], opened: list[NodeSpec]) -> tuple[NodeSpec, ...]:
         """Select hosts and ports for the nodes of a new cluster. Nodes whose ports are open are added to `opened`."""
         elsewhere = other_hosts(self._hosts, wanted)
         here = tuple([node for node in wanted if node.name not in elsewhere])

@@ -119,4 +119,3 @@ class Certificates(Part):
             return self._sender.change(commands.RemoveCertificates(digests=digests), request.by).then(lambda _: done)
 
         return self.records().then(removed)
-

@@ -207,9 +207,7 @@ class Admission(Part):
         nodes below them. Raises Conflict if that is impossible, or if a further cluster has no other nodes."""
         there, total = Counter(self._clusters_on(host)), Counter(self._clusters_on(None))
         lost = [cluster for cluster, count in there.items() if "." not in cluster and count == total[cluster]]
-        moving = [
-            cluster for cluster, count in there.items() if "." in cluster and count * 2 >= total[cluster]
-        ]
+        moving = [cluster for cluster, count in there.items() if "." in cluster and count * 2 >= total[cluster]]
         hint = "add nodes on other hosts, or remove the cluster, first"
         if moving and host not in (self._table.me, *self._table.connected):
             lost += moving

@@ -153,9 +153,7 @@ class LinkTable(Part):
         self._directory.hosts.check_controls(self._door.id)
         promise = self._door.context.promise()
         pair = self._named_pair(request.source, request.target)
-        self._tell(
-            pair, "set-policy", lambda status: promise.keep(self._shown(status)), request.policy, request.only
-        )
+        self._tell(pair, "set-policy", lambda status: promise.keep(self._shown(status)), request.policy, request.only)
         return promise
 
     @handles(LinkStatus)

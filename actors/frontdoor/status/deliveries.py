@@ -25,9 +25,7 @@ class Deliveries:
         self._failed: dict[str, tuple[float, Backoff]] = {}
         """Since when no message has arrived, and when the next one is due."""
 
-    def attempt(
-        self, receiver: Receiver, notification: Notification | None, done: Callable[[str], object]
-    ) -> None:
+    def attempt(self, receiver: Receiver, notification: Notification | None, done: Callable[[str], object]) -> None:
         """Send, unless another message is on its way there, or it is too early after a failure. Heartbeats are never
         too early. `done` receives the reason if it did not arrive."""
         context, url = self._door.context, receiver.url

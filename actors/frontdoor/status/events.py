@@ -51,9 +51,7 @@ class Events(Part):
                     self._asked_again, self._ask_again_s = asked, context.now() + ASK_AGAIN_S
                     context.send(leader, ResendEvents(after=home.told_index))
                 return
-            context.emit(
-                "events-lost", cluster=self._door.id, after=home.told_index, before=happening.index
-            )
+            context.emit("events-lost", cluster=self._door.id, after=home.told_index, before=happening.index)
         home.told_index, home.knows_told = happening.index, True
         for event in happening.events:
             for listener in self._listeners:

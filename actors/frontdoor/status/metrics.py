@@ -59,9 +59,7 @@ class Metrics(Part):
                 "pools": pools,
                 "replicas": [replica for name in self._engines if name in answers for replica in answers[name].value],
                 "ports": [] if ports is None else ports.value,
-                "exits": {
-                    service: (succeeded, failed) for service, (succeeded, failed) in self._exits.items()
-                },
+                "exits": {service: (succeeded, failed) for service, (succeeded, failed) in self._exits.items()},
             }
 
         actors = {node: node_actor(self._door.id, node) for node in nodes} | {name: name for name in others}

@@ -42,9 +42,7 @@ class Overview(Part):
     def describe(self, question: DescribeCluster) -> Promise[ClusterView]:
         """A page of the nodes, with the links, services and leader of the cluster."""
         if question.detail == "state":
-            return self._questions.ask_leader(STATE()).then(
-                lambda extra: self._gather(question, extra)
-            )
+            return self._questions.ask_leader(STATE()).then(lambda extra: self._gather(question, extra))
         return self._gather(question, {})
 
     def _gather(self, question: DescribeCluster, extra: Answer) -> Promise:

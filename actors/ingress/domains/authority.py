@@ -33,9 +33,7 @@ def record_of(pem: str, source: Source) -> CertificateRecord:
     """Raises ValueError if this is no certificate."""
     certificate = x509.load_pem_x509_certificate(pem.encode())
     names = names_in(certificate)
-    begin_s, end_s = (
-        time.timestamp() for time in (certificate.not_valid_before_utc, certificate.not_valid_after_utc)
-    )
+    begin_s, end_s = (time.timestamp() for time in (certificate.not_valid_before_utc, certificate.not_valid_after_utc))
     return CertificateRecord(
         name=names[0] if names else "",
         names=names,
@@ -83,9 +81,7 @@ def issue(authority: str, domain: str, now_s: float) -> str:
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(signs_certificates=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
-        .add_extension(
-            x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key()), critical=False
-        )
+        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key()), critical=False)
         .sign(issuer_key, hashes.SHA256())
     )
     return _pem(certificate, key)

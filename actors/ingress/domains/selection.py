@@ -48,9 +48,7 @@ class Selection:
         authority again would only use up the limits there."""
         return [one for one in known if one.source != "own" or one.digest not in self._refused]
 
-    def refused(
-        self, domains: Collection[str], known: Sequence[CertificateRecord]
-    ) -> Iterator[RefusedCertificate]:
+    def refused(self, domains: Collection[str], known: Sequence[CertificateRecord]) -> Iterator[RefusedCertificate]:
         """The refused certificates that these domains would use."""
         for one in known:
             if (reason := self._refused.get(one.digest)) is not None:

@@ -103,8 +103,7 @@ class ProxyProcess:
         self._wanted_gate, self._admitted = Gate(host=host, port=port, key=key, certificate=certificate), hosts
 
     def recall(self) -> str | None:
-        """See Proxy.recall. The key stays the same, too, because hosts without their server would not learn a new one.
-        """
+        """See Proxy.recall. The key stays the same, too, because hosts without their server would not learn a new one."""
         if not self._reach(may_start=False):
             return None
         try:
@@ -204,8 +203,7 @@ class ProxyProcess:
         # What follows are the same ports for containers, which may lack without harm.
         opened = dict(zip(asked, answer["ports"][: len(asked)], strict=True))
         self._statuses = tuple(
-            _status(port, opened[port_key(port)]) if port_key(port) in opened else self._refusal(port)
-            for port in ports
+            _status(port, opened[port_key(port)]) if port_key(port) in opened else self._refusal(port) for port in ports
         )
         self._numbers.remember(self._statuses)
         return answer
@@ -345,8 +343,7 @@ class ProxyProcess:
         return ""
 
     def _replace(self, ports: tuple[PublishedPort, ...]) -> None:
-        """Start a proxy that takes over the ports of the current one, without disconnecting clients. Raises ProxyAway.
-        """
+        """Start a proxy that takes over the ports of the current one, without disconnecting clients. Raises ProxyAway."""
         from .handover import open_remaining, take_listeners  # Only now, because it loads most of the proxy.
 
         assert self._control is not None

@@ -471,7 +471,6 @@ def _nobody_serves(ports: tuple[PublishedPort, ...], reason: str) -> ProxyState:
     """What services report about their ports while there is no proxy."""
     return ProxyState(
         ports=tuple(
-            PortStatus(cluster=port.cluster, service=port.service, port=port.port, problem=reason)
-            for port in ports
+            PortStatus(cluster=port.cluster, service=port.service, port=port.port, problem=reason) for port in ports
         )
     )

@@ -45,7 +45,7 @@ class Heartbeats(Controller):
         self.liveness.tick(self.leader.context.now_ns(), self.term.ticks.passed)
         ticks = self.term.ticks
         is_resting_beat = ticks.passed > 1 and ticks.count % RESTING_BEAT_TICKS == 0
-        if (is_resting_beat or ticks.count % BEAT_EVERY_TICKS == 0):
+        if is_resting_beat or ticks.count % BEAT_EVERY_TICKS == 0:
             self.send_beats(0)
 
     def next_deadline_ns(self) -> int | None:

@@ -85,11 +85,7 @@ def next_change(
 
 def _leaving(nodes: Sequence[NodeRecord]) -> list[str]:
     """The draining nodes that another node of their host can replace."""
-    able = {
-        record.host_id: None
-        for record in nodes
-        if record.status == "ready" and record.availability != "drain"
-    }
+    able = {record.host_id: None for record in nodes if record.status == "ready" and record.availability != "drain"}
     return [record.name for record in nodes if record.availability == "drain" and record.host_id in able]
 
 

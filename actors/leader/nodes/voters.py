@@ -33,9 +33,7 @@ class Voters(Controller):
         if raft.membership.outgoing:
             return  # The current change completes by itself.
         membership, table = raft.membership, leader.state.node_table()
-        numbers = [
-            number for voter in membership.voters if (number := table.number(name_of(voter))) is not None
-        ]
+        numbers = [number for voter in membership.voters if (number := table.number(name_of(voter))) is not None]
         silent = self._heartbeats.liveness.lost_nodes(leader.context.now_ns(), numbers, VOTER_LOST_S)
         lost = [table.records[number].name for number in silent]
         workers = leader.worker_hosts

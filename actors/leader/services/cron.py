@@ -121,9 +121,7 @@ class Cron(Controller):
             # The leader that accepted the service could read the schedule, but this machine has no or different time
             # zone data.
             problem = str(error)
-            self.leader.context.log.warning(
-                "cannot tell when a service is due service=%s: %s", service.name, problem
-            )
+            self.leader.context.log.warning("cannot tell when a service is due service=%s: %s", service.name, problem)
         return _Next(version=service.version, decided_ms=decided_ms, due_ms=due_ms, problem=problem)
 
     def view(self, record: ServiceRecord) -> NextRun:

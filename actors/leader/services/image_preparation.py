@@ -165,9 +165,7 @@ class ImagePreparation:
     def forget_expired(self, now_ns: int) -> None:
         """Stop preparing what no plan has needed for a while. Until then, the leader cannot rest."""
         for node, asked in tuple(self._asked.items()):
-            self._asked[node] = {
-                version: until_ns for version, until_ns in asked.items() if until_ns > now_ns
-            }
+            self._asked[node] = {version: until_ns for version, until_ns in asked.items() if until_ns > now_ns}
             if not self._asked[node]:
                 del self._asked[node]
 

@@ -86,11 +86,7 @@ def _pids(value: object, path: str) -> int:
 def _resources(given: object, path: str, draft: Draft, notes: Notes) -> None:
     for part, keys in notes.keys(given, path, ("limits", "reservations")).items():
         at = f"{path}.{part}"
-        known = (
-            ("cpus", "memory", "pids")
-            if part == "limits"
-            else ("cpus", "memory", "devices", "generic_resources")
-        )
+        known = ("cpus", "memory", "pids") if part == "limits" else ("cpus", "memory", "devices", "generic_resources")
         where = f"deploy.resources.{part}"
         for key, value in notes.keys(keys, at, known).items():
             match key:

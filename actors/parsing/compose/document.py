@@ -244,9 +244,7 @@ class _Reader:
         draft = Draft(self.stack, service_name(f"{self.stack}_{name}", path), path)
         for key, reason in _REFUSED.items():
             if service.get(key) not in (None, "", False, [], {}):
-                raise InvalidCall(
-                    f"{path}.{key}", reason, "remove it, or run this service with Docker Compose"
-                )
+                raise InvalidCall(f"{path}.{key}", reason, "remove it, or run this service with Docker Compose")
         if service.get("build") is not None and not service.get("image"):
             hint = "build it with `docker compose build` and name the result with image"
             raise InvalidCall(f"{path}.build", "images are not built by the cluster", hint)
@@ -349,9 +347,7 @@ def _pull_policy(given: object, draft: Draft, notes: Notes) -> None:
     if policy in ("always", "never", "missing"):
         draft.put("pull_policy", "pull_policy", policy)
     elif policy not in ("if_not_present", "build"):
-        notes.ignore(
-            f"{draft.path}.pull_policy", "images are pulled when a service is deployed, not on a schedule"
-        )
+        notes.ignore(f"{draft.path}.pull_policy", "images are pulled when a service is deployed, not on a schedule")
 
 
 def _environment(value: object, draft: Draft, notes: Notes) -> None:

@@ -61,9 +61,7 @@ class Shared:
             raise InvalidCall(f"$.{kind}", f"expected an object, got {kind_of(defined)}", "write each name as a key")
         found = defined.get(name)
         if found is not None and not isinstance(found, Mapping):
-            raise InvalidCall(
-                f"$.{kind}.{name}", f"expected an object, got {kind_of(found)}", "write key: value pairs"
-            )
+            raise InvalidCall(f"$.{kind}.{name}", f"expected an object, got {kind_of(found)}", "write key: value pairs")
         self._used.add(found, f"$.{kind}.{name}")
         return found or {}
 
@@ -102,9 +100,7 @@ def read_mounts(service: dict[str, Any], draft: Draft, notes: Notes, shared: Sha
     for kind in ("secrets", "configs"):
         given = items(service.get(kind) or [], f"{draft.path}.{kind}")
         if given:
-            files = [
-                _file(one, f"{draft.path}.{kind}[{i}]", kind, notes, shared) for i, one in enumerate(given)
-            ]
+            files = [_file(one, f"{draft.path}.{kind}[{i}]", kind, notes, shared) for i, one in enumerate(given)]
             draft.put(kind, kind, files)
 
 
@@ -188,9 +184,7 @@ def _short_volume(volume: str, path: str, notes: Notes) -> dict[str, Any]:
 def _short_bind(options: list[str]) -> dict[str, str]:
     """The options `rslave` and `z` in the long form."""
     return {
-        "selinux" if option in ("z", "Z") else "propagation": option
-        for option in options
-        if option in BIND_OPTIONS
+        "selinux" if option in ("z", "Z") else "propagation": option for option in options if option in BIND_OPTIONS
     }
 
 

@@ -133,9 +133,7 @@ def _hosts(given: object, path: str) -> list[str]:
     """`["db:10.0.0.1"]`, `["db=10.0.0.1"]` or `{db: 10.0.0.1}` as `name=address`."""
     if isinstance(given, Mapping):
         return [
-            f"{name}={address}"
-            for name, addresses in given.items()
-            for address in texts(addresses, f"{path}.{name}")
+            f"{name}={address}" for name, addresses in given.items() for address in texts(addresses, f"{path}.{name}")
         ]
     found = []
     for i, host in enumerate(texts(given, path)):

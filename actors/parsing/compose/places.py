@@ -19,24 +19,16 @@ def check_places(
         return
     for key in document:
         if key in of_service and key not in top:
-            raise InvalidCall(
-                f"$.{key}", f"{key} belongs to a service", f"indent {key} below the name of its service"
-            )
+            raise InvalidCall(f"$.{key}", f"{key} belongs to a service", f"indent {key} below the name of its service")
     services = document.get("services")
     for name, service in services.items() if isinstance(services, Mapping) else ():
         path = f"$.services.{name}"
         if name in of_service and not _is_service(service):
-            others = (
-                f", or put it at the start of a line, like services, to declare {name}" if name in top else ""
-            )
-            raise InvalidCall(
-                path, f"{name} is not a service", f"indent {name} below the name of its service{others}"
-            )
+            others = f", or put it at the start of a line, like services, to declare {name}" if name in top else ""
+            raise InvalidCall(path, f"{name} is not a service", f"indent {name} below the name of its service{others}")
         for key in service if isinstance(service, Mapping) else ():
             if key in of_deploy and key not in of_service:
-                raise InvalidCall(
-                    f"{path}.{key}", f"{key} belongs to deploy", f"write deploy: and {key} below it"
-                )
+                raise InvalidCall(f"{path}.{key}", f"{key} belongs to deploy", f"write deploy: and {key} below it")
 
 
 def _is_service(given: Any) -> bool:

@@ -23,9 +23,7 @@ def replace_container_names(services: Mapping[str, dict[str, Any]], project: str
     """If a service uses a namespace or the volumes of another one's container, refer to the service instead."""
     by_container = {f"{project}-{name}-1": name for name in services}
     by_container |= {
-        str(service["container_name"]): name
-        for name, service in services.items()
-        if service.get("container_name")
+        str(service["container_name"]): name for name, service in services.items() if service.get("container_name")
     }
     for service in services.values():
         for key in _NAMESPACES:
@@ -41,11 +39,7 @@ def _without_container(given: object, by_container: Mapping[str, str]) -> object
     """`container:shop-db:ro` becomes `db:ro`."""
     kind, _, rest = str(given).partition(":")
     container, colon, access = rest.partition(":")
-    return (
-        f"{by_container[container]}{colon}{access}"
-        if kind == "container" and container in by_container
-        else given
-    )
+    return f"{by_container[container]}{colon}{access}" if kind == "container" and container in by_container else given
 
 
 def _name_volumes(draft: Draft, service: str) -> None:
@@ -73,11 +67,8 @@ class Relations:
         return {name: tuple(aliases) for name, aliases in found.items()}
 
     def depends_on(self, name: str) -> dict[str, str]:
-        """The services for which one waits: those in `depends_on`, and those whose links, volumes or network it uses.
-        """
-        found = dict(
-            self._stated(self._services[name].get("depends_on") or {}, f"$.services.{name}.depends_on")
-        )
+        """The services for which one waits: those in `depends_on`, and those whose links, volumes or network it uses."""
+        found = dict(self._stated(self._services[name].get("depends_on") or {}, f"$.services.{name}.depends_on"))
         for other, _ in (*self._links(name), *self._volumes_from(name), *self._shared_namespaces(name)):
             found.setdefault(f"{self._stack}_{other}", "started")
         return found
@@ -104,9 +95,7 @@ class Relations:
                 own = list(draft.get("volumes") or [])
                 size.add((own, drafts[other].get("volumes")), f"{draft.path}.volumes_from")
                 taken = {mount["target"] for mount in own}
-                shared = [
-                    mount for mount in drafts[other].get("volumes") or [] if mount["target"] not in taken
-                ]
+                shared = [mount for mount in drafts[other].get("volumes") or [] if mount["target"] not in taken]
                 if access == "ro":
                     shared = [mount | {"read_only": True} for mount in shared]
                 if shared:

@@ -80,9 +80,7 @@ def items(value: object, path: str) -> list[Any]:
         if len(value) > MOST_ITEMS:
             raise InvalidCall(path, f"{len(value)} items", f"write at most {MOST_ITEMS}")
         return list(value)
-    raise InvalidCall(
-        path, f"expected a list, got {kind_of(value)}", "write one item per line, each after a dash"
-    )
+    raise InvalidCall(path, f"expected a list, got {kind_of(value)}", "write one item per line, each after a dash")
 
 
 def texts(value: object, path: str) -> list[str]:
@@ -160,9 +158,7 @@ def optional_pairs(value: object, path: str, example: str) -> dict[str, str | No
     if value is None:
         return {}
     if isinstance(value, Mapping):
-        return {
-            str(key): None if item is None else plain(item, f"{path}.{key}") for key, item in value.items()
-        }
+        return {str(key): None if item is None else plain(item, f"{path}.{key}") for key, item in value.items()}
     found: dict[str, str | None] = {}
     for i, item in enumerate(items(value, path)):
         key, equals, rest = text(item, f"{path}[{i}]").partition("=")

@@ -99,9 +99,7 @@ class Links:
                 f"link set {tunnel_name(CONTROL)} address {_control_mac(me)} mtu {mtu} up",
                 f"address add {control_address(me)}/16 dev {tunnel_name(CONTROL)}",
             )
-        connectors = {
-            _Peer(control_address(host), _control_mac(host), at) for host, at in _hosts(wanted).items()
-        }
+        connectors = {_Peer(control_address(host), _control_mac(host), at) for host, at in _hosts(wanted).items()}
         self._know(tunnel_name(CONTROL), connectors)
         for number in _numbers(wanted):
             if links[tunnel_name(number)].get("master") != f"net{number}":

@@ -17,9 +17,7 @@ from .replicas import Member, Service
 Addresses = dict[Service, str]
 
 
-def assign(
-    before: Addresses, found: Iterable[Member], pools: Mapping[str, str], others: Addresses
-) -> Addresses:
+def assign(before: Addresses, found: Iterable[Member], pools: Mapping[str, str], others: Addresses) -> Addresses:
     """The addresses of all services that have or had replicas. `pools` has the range of each network, and `others` the
     addresses on other hosts. A service without replicas keeps its address until no other one is free."""
     found = list(found)

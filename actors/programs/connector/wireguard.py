@@ -82,9 +82,7 @@ class WireGuard:
 
     def _open(self, me: int, port: int, mtu: int) -> None:
         if not is_installed("wg"):
-            raise OSError(
-                f"networks between hosts are encrypted with WireGuard, which is missing. {_INSTALL}"
-            )
+            raise OSError(f"networks between hosts are encrypted with WireGuard, which is missing. {_INSTALL}")
         try:
             ip(f"link add {_LINK} type wireguard")
         except OSError as error:

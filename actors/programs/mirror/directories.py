@@ -1,8 +1,8 @@
 """What else Raftyard does with directories of a host, for which its own user may lack the rights.
 
-    python -m mirror.directories fingerprint ROOT PATH     ROOT is where the file system of the host is mounted
-    python -m mirror.directories resolve ROOT PATHS        PATHS is a list in JSON
-    python -m mirror.directories discard DIRECTORY JOURNAL
+python -m mirror.directories fingerprint ROOT PATH     ROOT is where the file system of the host is mounted
+python -m mirror.directories resolve ROOT PATHS        PATHS is a list in JSON
+python -m mirror.directories discard DIRECTORY JOURNAL
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """What the program sends to Raftyard: a letter, a length, and that many bytes.
 
-    d  data, of which each frame fits into a message        .  the end of a round, which the receiver has on disk
-    t  the size of all files, before the first round        !  why the program cannot continue
+d  data, of which each frame fits into a message        .  the end of a round, which the receiver has on disk
+t  the size of all files, before the first round        !  why the program cannot continue
 """
 
 from __future__ import annotations

@@ -1,13 +1,13 @@
 """What the sender tells the receiver about a directory: a sequence of records, each a letter and its fields.
 
-    #  how many bytes all files have, before everything else
-    >  enter a directory, which is created if necessary     <  leave it, and set its attributes
-    x  remove a name
-    f  a file with its content                              =  another name of a file that exists already
-    s  a symbolic link                                      n  a pipe, socket or device
-    F  a large file, which begins empty                     P  one that exists already
-       both are followed by parts of their content (p) and parts without data (z), and end with their size (e)
-    .  the end of a round
+#  how many bytes all files have, before everything else
+>  enter a directory, which is created if necessary     <  leave it, and set its attributes
+x  remove a name
+f  a file with its content                              =  another name of a file that exists already
+s  a symbolic link                                      n  a pipe, socket or device
+F  a large file, which begins empty                     P  one that exists already
+   both are followed by parts of their content (p) and parts without data (z), and end with their size (e)
+.  the end of a round
 """
 
 from __future__ import annotations

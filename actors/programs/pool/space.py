@@ -80,9 +80,7 @@ class Space:
     def __init__(self, file: Path, device: Path, mount: Path) -> None:
         self._file, self._device, self._mount = file, device, mount
         with opened(mount) as descriptor:
-            self._counters = (
-                f"/sys/fs/btrfs/{UUID(bytes=read_ioctl(descriptor, _FS_INFO, 1024)[16:32])}/allocation"
-            )
+            self._counters = f"/sys/fs/btrfs/{UUID(bytes=read_ioctl(descriptor, _FS_INFO, 1024)[16:32])}/allocation"
         self._descriptors: dict[str, int] = {}
         self._lock = Lock()
         self._peak_mib, self._since_s = 0, time.monotonic()

@@ -326,8 +326,7 @@ class Side:
             other._take_no_more()
 
     def _copy_instead(self, error: OSError) -> None:
-        """Too many open files: copy data for some time. If the system does not support splice, it is not tried again.
-        """
+        """Too many open files: copy data for some time. If the system does not support splice, it is not tried again."""
         self.streak = 0
         if error.errno == errno.EINVAL:
             self.connection.shared.pipes.can_splice = False
@@ -460,9 +459,7 @@ class Connection:
 
     def is_unused(self) -> bool:
         """Whether no data was exchanged yet, so that another replica could be used."""
-        return (
-            not self.client.heard_at and self.server.heard_at == self.began_at and not self.client.has_ended
-        )
+        return not self.client.heard_at and self.server.heard_at == self.began_at and not self.client.has_ended
 
     def move(self) -> None:
         """The client continues with another replica. Its last data has not been read yet."""

@@ -277,9 +277,7 @@ def _key(port: dict[str, Any]) -> PortKey:
 class Talk:
     """One connection from the program."""
 
-    def __init__(
-        self, ports: OpenPorts, shared: Shared, connection: socket.socket, ended: Callable[[], None]
-    ) -> None:
+    def __init__(self, ports: OpenPorts, shared: Shared, connection: socket.socket, ended: Callable[[], None]) -> None:
         self._ports = ports
         ports.programs += 1
         self._loop = shared.loop

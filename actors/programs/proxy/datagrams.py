@@ -63,9 +63,7 @@ class DatagramPort:
         if replica is None:
             return None
         if not self.shared.budget.has_room():
-            self.shared.loop.say(
-                f"too many UDP clients, datagrams are dropped limit={self.shared.budget.limit}"
-            )
+            self.shared.loop.say(f"too many UDP clients, datagrams are dropped limit={self.shared.budget.limit}")
             return None
         try:
             asked = socket.socket(replica.family, socket.SOCK_DGRAM)

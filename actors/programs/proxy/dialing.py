@@ -176,9 +176,7 @@ class _Dial:
             asked = socket.socket(replica.family, socket.SOCK_STREAM)
             asked.setblocking(False)
         except OSError as error:
-            dialer.loop.say(
-                f"new connections wait connections={dialer.shared.budget.clients}: {error.strerror}"
-            )
+            dialer.loop.say(f"new connections wait connections={dialer.shared.budget.clients}: {error.strerror}")
             dialer.ended(self)
             self._wait()
             return

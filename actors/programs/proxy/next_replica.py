@@ -95,8 +95,7 @@ class PortReplicas:
         for one in self.current:
             one.left_at = self._loop.now
         self.current = [
-            known.get(address) or Replica(address, self._connect, self.traffic)
-            for address in dict.fromkeys(addresses)
+            known.get(address) or Replica(address, self._connect, self.traffic) for address in dict.fromkeys(addresses)
         ]
         for one in self.current:
             one.left_at = None

@@ -27,9 +27,7 @@ class Sessions:
         """Start the session of a new channel, and return its ID, which nobody can guess. `is_temporary`: the service
         is removed after its first channel. Raises EngineRefused."""
         context = self._context()
-        self._open = {
-            channel: task for channel, task in self._open.items() if context.is_alive(channel_actor(channel))
-        }
+        self._open = {channel: task for channel, task in self._open.items() if context.is_alive(channel_actor(channel))}
         if len(self._open) >= MOST_CHANNELS:
             raise EngineRefused(f"{MOST_CHANNELS} commands and connections are open on this host; end one of them")
         channel = f"{context.random.getrandbits(64):016x}"

@@ -305,12 +305,14 @@ class EnginePools:
             return
         self._notice_stall(now_ms)
         own = [(local, order) for local, order in self._list_ordered() if order.role == "source"]
-        pools.tell_leases([
-            Lease(order.stack, order.epoch, heir, *address, order.services, silence_ms, is_confirmed)
-            for local, order in own
-            for heir, silence_ms, is_confirmed in local.leases.describe_heirs(now_ms)
-            if (address := hosts.find_address(heir)) is not None
-        ])
+        pools.tell_leases(
+            [
+                Lease(order.stack, order.epoch, heir, *address, order.services, silence_ms, is_confirmed)
+                for local, order in own
+                for heir, silence_ms, is_confirmed in local.leases.describe_heirs(now_ms)
+                if (address := hosts.find_address(heir)) is not None
+            ]
+        )
         closed = [(local, order) for local, order in own if not local.leases.allow_starts(now_ms)]
         hosts.fenced = tuple([order.stack for local, order in closed if self._is_stopped(local, order)])
 

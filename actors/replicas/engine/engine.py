@@ -394,8 +394,7 @@ class Engine(Actor):
         if not is_calm or self.table.away or self._lost_after_s is not None:
             return False
         return not self._images.is_preparing and not any(
-            node.lookups or any(job.is_work for job in node.jobs)
-            for node in self.table.assignments.values()
+            node.lookups or any(job.is_work for job in node.jobs) for node in self.table.assignments.values()
         )
 
     def _follow_outage(self) -> None:

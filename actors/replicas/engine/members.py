@@ -63,9 +63,7 @@ class _Driver:
         self._buffers = ChannelBuffers(lambda: system.send(name, news))
         self._connected_ns, self._read, self._rest = context.now_ns(), 0, b""
         try:
-            self._end = self._runtime.open_channel(
-                self.replica, ChannelTarget(command=TALK, stdin=True), self._buffers
-            )
+            self._end = self._runtime.open_channel(self.replica, ChannelTarget(command=TALK, stdin=True), self._buffers)
         except (EngineAway, EngineRefused) as error:
             self._buffers.end(1, str(error))
         self._send()

@@ -95,9 +95,7 @@ class EngineQuestions:
         return True
 
     def _describe(self, question: DescribeReplicas) -> None:
-        asked = {
-            key: wanted for key, wanted in self._table.wanted.items() if _is_asked_for(wanted, question)
-        }
+        asked = {key: wanted for key, wanted in self._table.wanted.items() if _is_asked_for(wanted, question)}
         views = {key.task: self._view(key, replica) for key, replica in asked.items()}
         coming = [replica for key, replica in asked.items() if not self._table.tracked[key].has_run]
         upcoming = [replica for replica in self._table.upcoming() if _is_asked_for(replica, question)]
@@ -198,9 +196,7 @@ class EngineQuestions:
         def done(result: CallResult[dict[str, ReplicaUsage]]) -> None:
             services = () if result.problem else used_by_service(replicas, result.value)
             if not result.problem:
-                self._used = {
-                    id: used for id, used in self._used.items() if id in self._table.running
-                } | result.value
+                self._used = {id: used for id, used in self._used.items() if id in self._table.running} | result.value
                 self._used_ns = self._context.now_ns()
             answer = ReplicasUse(kind=self._kind, round=question.round, services=services)
             self._context.send(question.agent, answer)
@@ -238,9 +234,7 @@ class EngineQuestions:
     def _check_access(self, question: CheckAccess) -> None:
         def done(result: CallResult[tuple[tuple[str, str], ...]]) -> None:
             value = () if result.problem else result.value
-            self._context.send(
-                question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value)
-            )
+            self._context.send(question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value))
 
         arguments = question.services, question.cluster, question.stack
         self._calls.run(Runtime.refusals, *arguments, lane="read", then=done)
@@ -248,9 +242,7 @@ class EngineQuestions:
     def _describe_access(self, question: DescribeAccess) -> None:
         def done(result: CallResult[HostAccess]) -> None:
             value = result.reason if result.problem else result.value
-            self._context.send(
-                question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value)
-            )
+            self._context.send(question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value))
 
         self._calls.run(Runtime.host_access, lane="read", then=done)
 
@@ -275,9 +267,7 @@ class EngineQuestions:
         self._calls.run(Runtime.block_traffic, outage, True, lane="call", then=tried)
 
     def _answer(self, question: DescribeReplicas | AskMetrics, value: Any) -> None:
-        self._context.send(
-            question.reply_to, NodeAnswer(ref=question.ref, node=self._context.name, value=value)
-        )
+        self._context.send(question.reply_to, NodeAnswer(ref=question.ref, node=self._context.name, value=value))
 
 
 def _is_asked_for(wanted: DesiredReplica, question: DescribeReplicas) -> bool:

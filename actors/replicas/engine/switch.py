@@ -67,7 +67,11 @@ class EngineSwitch(Actor):
         """Forward a message, or collect the answers to a question."""
         match message:
             case (
-                RunReplicas() | MeasureReplicas() | MeasureMemory() | OrderReplicas() | RemoveEngineVolume()
+                RunReplicas()
+                | MeasureReplicas()
+                | MeasureMemory()
+                | OrderReplicas()
+                | RemoveEngineVolume()
                 | ReceiveVolume()
             ):
                 self.context.send(self._engine_of(message.cluster, message.node), message)
@@ -75,9 +79,7 @@ class EngineSwitch(Actor):
                 self.context.send(self._shared, message)
             case NodesHere():
                 for engine in self._engines:
-                    nodes = [
-                        node for node in message.nodes if self._engine_of(message.cluster, node) == engine
-                    ]
+                    nodes = [node for node in message.nodes if self._engine_of(message.cluster, node) == engine]
                     self.context.send(engine, msgspec.structs.replace(message, nodes=tuple(nodes)))
             case ReadOutput() | DescribeReplicas() | AskMetrics() | FindImage():
                 self._ask(message)

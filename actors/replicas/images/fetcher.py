@@ -1,9 +1,9 @@
 """ImageFetcher: finds an image on other engines, and has one of them send it.
 
-    Engine ── starts ──> ImageFetcher ── FindImage ──> other Engines
-           <── FetchStatus ─          <── NodeAnswer ─
-                                      ── SendImage ──> one of them ──> ImageSender
-                                      <── VolumeChunk ─
+Engine ── starts ──> ImageFetcher ── FindImage ──> other Engines
+       <── FetchStatus ─          <── NodeAnswer ─
+                                  ── SendImage ──> one of them ──> ImageSender
+                                  <── VolumeChunk ─
 """
 
 from __future__ import annotations

@@ -200,9 +200,7 @@ class ImageKeeper:
     def needed(self, now_ns: int) -> frozenset[str]:
         """Return the images to keep, and forget the others."""
         self._pauses.forget(now_ns - ns_from_s(UNUSED_S))
-        self._used = {
-            image: at_ns for image, at_ns in self._used.items() if now_ns - at_ns < ns_from_s(UNUSED_S)
-        }
+        self._used = {image: at_ns for image, at_ns in self._used.items() if now_ns - at_ns < ns_from_s(UNUSED_S)}
         self._is_here = {image: is_here for image, is_here in self._is_here.items() if image in self._used}
         self._names_here = {image: name for image, name in self._names_here.items() if image in self._used}
         return frozenset(self._used)

@@ -30,7 +30,6 @@ STUCK_S = 60.0
 """After this time, a job that has to be repeated is reported as stuck."""
 
 
-
 class _Work(msgspec.Struct, kw_only=True, eq=False):
     """A job that has begun."""
 

@@ -192,9 +192,7 @@ class EngineStorage:
         """Pass on the fingerprint of a directory."""
         self._calls.run(RuntimeVolumes.fingerprint, path, lane="search", then=then)
 
-    def find_unused(
-        self, here: Mapping[str, tuple[str, ...]], me: str, ask: Callable[[str, object], None]
-    ) -> None:
+    def find_unused(self, here: Mapping[str, tuple[str, ...]], me: str, ask: Callable[[str, object], None]) -> None:
         """Ask nodes whether the slots of unused anonymous volumes still exist. `here` has the nodes of each cluster."""
 
         def ask_nodes(result: CallResult[tuple[SlotData, ...]]) -> None:

@@ -54,15 +54,11 @@ def file_volumes(spec: ServiceSpec) -> tuple[str, ...]:
             continue
         directory = posixpath.dirname(posixpath.normpath(file.target))
         needs_volume = (
-            spec.read_only
-            or directory == "/run/secrets"
-            or any(f"{directory}/".startswith(path) for path in in_memory)
+            spec.read_only or directory == "/run/secrets" or any(f"{directory}/".startswith(path) for path in in_memory)
         )
         if needs_volume:
             if directory == "/":
-                raise EngineRefused(
-                    f"a read-only container cannot have {file.target}: put it into a directory"
-                )
+                raise EngineRefused(f"a read-only container cannot have {file.target}: put it into a directory")
             directories[directory] = None
     return tuple(directories)
 

@@ -83,10 +83,7 @@ def endpoints(
             return {"Aliases": older}
         return _names_for_visitors(wanted, older, is_visible=not (wanted.spec.standbys or name in unlinked))
 
-    return {
-        name: known_names(name, network) | _fixed_address(network)
-        for name, network in networks_of(wanted).items()
-    }
+    return {name: known_names(name, network) | _fixed_address(network) for name, network in networks_of(wanted).items()}
 
 
 def _names_for_visitors(wanted: DesiredReplica, older: list[str], *, is_visible: bool) -> dict[str, Any]:

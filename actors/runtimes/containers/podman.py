@@ -17,9 +17,7 @@ _GPUS_SINCE = (5, 4)
 """The first version that reads device requests, and only those of the Container Device Interface."""
 
 
-def for_podman(
-    body: dict[str, Any], version: str, *, usual_runtime: str, profiles: Path | None
-) -> dict[str, Any]:
+def for_podman(body: dict[str, Any], version: str, *, usual_runtime: str, profiles: Path | None) -> dict[str, Any]:
     """The body of `POST /containers/create` for Podman.
 
     version: such as `Podman 5.4.0`. usual_runtime: the program that runs all of its containers. profiles: a folder on
@@ -55,15 +53,12 @@ def for_podman(
 
 def _gpus(request: dict[str, Any], version: str) -> dict[str, Any]:
     if version_numbers(version) < _GPUS_SINCE:
-        raise EngineRefused(
-            f"{version} would start the replica without its GPU: Podman 5.4 or Docker is needed"
-        )
+        raise EngineRefused(f"{version} would start the replica without its GPU: Podman 5.4 or Docker is needed")
     return {"Driver": "cdi", "DeviceIDs": [f"nvidia.com/gpu={device}" for device in request["DeviceIDs"]]}
 
 
 def _log_size(options: dict[str, str]) -> dict[str, str]:
-    """Podman has a single file, beside which `logs/podman.py` keeps the previous one. Both have half of the total size.
-    """
+    """Podman has a single file, beside which `logs/podman.py` keeps the previous one. Both have half of the total size."""
     size_mib, files = int(options["max-size"].removesuffix("m")), int(options["max-file"])
     return {"max-size": f"{size_mib * files * 512}k"}
 

@@ -224,9 +224,7 @@ def _host_config(wanted: DesiredReplica, facts: EngineFacts, first_network: str)
         "Sysctls": dict(spec.sysctls),
         "ShmSize": spec.shm_size_mib * _MIB,
         "ExtraHosts": [host.replace("=", ":", 1) for host in spec.extra_hosts],
-        "Ulimits": [
-            {"Name": name, "Soft": limit.soft, "Hard": limit.hard} for name, limit in spec.ulimits.items()
-        ],
+        "Ulimits": [{"Name": name, "Soft": limit.soft, "Hard": limit.hard} for name, limit in spec.ulimits.items()],
         "Devices": [_device(device) for device in spec.devices],
         "DeviceRequests": _gpus(wanted.devices),
         "PidMode": options.pid_of or spec.pid,

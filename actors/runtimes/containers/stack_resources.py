@@ -73,9 +73,7 @@ class StackResources:
         with self._removed_after_failure(new), _missing():
             outdated = self._make_volumes(wanted, new, new_in_pools)
         with self._removed_after_failure(new), self._lock, _missing():
-            names = {
-                name: self._provided(wanted, name, network) for name, network in networks_of(wanted).items()
-            }
+            names = {name: self._provided(wanted, name, network) for name, network in networks_of(wanted).items()}
             self._in_use.update(names.values())
         try:
             with self._removed_after_failure(new):
@@ -298,9 +296,7 @@ def _with_networks(wanted: DesiredReplica, names: Mapping[str, str]) -> DesiredR
     """The replica in networks that have these names in the engine."""
     if all(name == here for name, here in names.items()):
         return wanted
-    networks = {
-        names[name]: replace(network, exact_name=True) for name, network in networks_of(wanted).items()
-    }
+    networks = {names[name]: replace(network, exact_name=True) for name, network in networks_of(wanted).items()}
     return replace(wanted, spec=replace(wanted.spec, networks=networks))
 
 

@@ -1,5 +1,4 @@
-"""Measures what containers use. The engine needs 15 ms of CPU time for each container, and reading its cgroup 0.1 ms.
-"""
+"""Measures what containers use. The engine needs 15 ms of CPU time for each container, and reading its cgroup 0.1 ms."""
 
 from __future__ import annotations
 

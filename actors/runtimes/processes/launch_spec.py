@@ -83,9 +83,7 @@ def refuse_what_needs_a_container(spec: ServiceSpec) -> None:
     unmet += [f"read-only {mount.target}" for mount in spec.volumes if mount.read_only]
     unmet += [f"the volume driver of {mount.source}" for mount in spec.volumes if mount.driver_opts]
     if unmet:
-        raise EngineRefused(
-            f"a process cannot have {', '.join(unmet)}: remove that, or run it as a container"
-        )
+        raise EngineRefused(f"a process cannot have {', '.join(unmet)}: remove that, or run it as a container")
 
 
 def launch_of(
@@ -194,9 +192,7 @@ def place_files(wanted: DesiredReplica, folder: Path, volumes: Path, owner: tupl
                 made = _slot_of(wanted, place.parent.name, posixpath.normpath(mount.target))
                 replace_file(place.parent / "slot.json", msgspec.json.encode(made))
         elif not place.exists():
-            raise EngineRefused(
-                f"no such {'volume' if mount.external else 'file or directory'}: {mount.source}"
-            )
+            raise EngineRefused(f"no such {'volume' if mount.external else 'file or directory'}: {mount.source}")
         if link != place:
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(place)

@@ -108,9 +108,7 @@ class ProcessLog:
         stored = self._times.read_bytes()
         return list(_MARK.iter_unpack(stored[: len(stored) // _MARK.size * _MARK.size]))
 
-    def lines(
-        self, since_ns: int = 0, tail: int | None = None, *, has_ended: bool = False
-    ) -> tuple[OutputLine, ...]:
+    def lines(self, since_ns: int = 0, tail: int | None = None, *, has_ended: bool = False) -> tuple[OutputLine, ...]:
         """The last `tail` lines after that time, without a line that is still being written."""
         with self._lock, open(self._log, "rb") as log:
             marks = self._marks() if self._try_mark() else self._unstored_marks()

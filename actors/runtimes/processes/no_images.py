@@ -26,9 +26,7 @@ class NoImages:
     def use_logins(self, logins: Mapping[str, RegistryLogin]) -> bool:
         return False
 
-    def pin(
-        self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = ""
-    ) -> str:
+    def pin(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = "") -> str:
         return ""
 
     def newest(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], pinned: str) -> str:

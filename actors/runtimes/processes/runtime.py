@@ -123,9 +123,7 @@ class ProcessRuntime:
     address = ""
     answered_s = 0.0
 
-    def __init__(
-        self, folder: Path, home: str, host: str = "127.0.0.1", output: OutputStore | None = None
-    ) -> None:
+    def __init__(self, folder: Path, home: str, host: str = "127.0.0.1", output: OutputStore | None = None) -> None:
         self.images = NoImages()
         self._home = home
         self._host = host
@@ -240,9 +238,7 @@ class ProcessRuntime:
     def _end_the_greedy(self, seen: tuple[ObservedReplica, ...]) -> None:
         """Kill replicas that exceed their memory limit, which no engine enforces here."""
         limited = {
-            one.id: limit
-            for one in seen
-            if one.state == "running" and (limit := self._replicas[one.id].memory_mib)
+            one.id: limit for one in seen if one.state == "running" and (limit := self._replicas[one.id].memory_mib)
         }
         for id, used in self.usage(tuple(limited)).items() if limited else ():
             if (used.memory_mib or 0) > limited[id]:

@@ -37,13 +37,9 @@ class Ledger:
     def show(self, server: str, records: Records, offset: int) -> None:
         """A server with these records lets clients see them up to an offset."""
         if begins_with(self.told, records) and records != self.told:
-            self.broken.append(
-                f"lost: {server} serves without {len(self.told) - len(records)} acknowledged records"
-            )
+            self.broken.append(f"lost: {server} serves without {len(self.told) - len(records)} acknowledged records")
         elif not begins_with(records, self.told):
-            self.broken.append(
-                f"two histories: {server} serves other records than those that were acknowledged"
-            )
+            self.broken.append(f"two histories: {server} serves other records than those that were acknowledged")
         elif offset > len(self.told):
             self.told = records[:offset]
 

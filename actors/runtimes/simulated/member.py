@@ -48,9 +48,7 @@ class SimulatedMember:
         self._volume = volume
         self._ledger = ledger
         self.address = network.new_address()
-        self.data = (
-            volume.database if volume.database.disk else replace(volume.database, disk=self._new_disk())
-        )
+        self.data = volume.database if volume.database.disk else replace(volume.database, disk=self._new_disk())
         self.state: State = "busy" if self.data.line else "empty"
         self.new_order: ReadOrder | None = None
         self._order: ReadOrder | None = None
@@ -143,9 +141,7 @@ class SimulatedMember:
             return
         if order.group != self.data.group:
             self.stop(is_clean=True)
-            self._store(
-                group=order.group, disk=self._new_disk() if self.data.group else order.disk, epoch=0, line=()
-            )
+            self._store(group=order.group, disk=self._new_disk() if self.data.group else order.disk, epoch=0, line=())
             self._order, self._is_foreign = None, False
             self._become("empty")
         if order.disk != self.data.disk or order.epoch < self.data.epoch:
@@ -184,9 +180,7 @@ class SimulatedMember:
             self._become("stopping")
         elif self.state == "following":
             if is_clean and (primary := self._primary()) is not None:
-                primary._standbys = {
-                    slot: one for slot, one in primary._standbys.items() if one.member is not self
-                }
+                primary._standbys = {slot: one for slot, one in primary._standbys.items() if one.member is not self}
             self._become("busy")
 
     def _start(self) -> None:
@@ -208,9 +202,7 @@ class SimulatedMember:
             self._become("leading")
 
     def _lead(self) -> None:
-        self._standbys = {
-            slot: one for slot, one in self._standbys.items() if self._now_ns - one.heard_ns < ALONE_NS
-        }
+        self._standbys = {slot: one for slot, one in self._standbys.items() if self._now_ns - one.heard_ns < ALONE_NS}
         confirmed = max([one.offset for one in self._standbys.values()], default=0)
         if self._standbys or self.data.epoch == 0:
             self._accompanied_ns = self._now_ns

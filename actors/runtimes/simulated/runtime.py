@@ -206,9 +206,22 @@ class SimulatedEngine:
                 of_part: Steps[Any] = attrgetter(method)(self)(*arguments)
                 return of_part
             case (
-                "create" | "logs" | "usage" | "prune" | "refusals" | "host_access" | "check_ports" | "probe_replicas"
-                | "block_traffic" | "observe" | "stop" | "begin_reading" | "continue_reading" | "end_reading"
-                | "find_neighbours" | "find_listening"
+                "create"
+                | "logs"
+                | "usage"
+                | "prune"
+                | "refusals"
+                | "host_access"
+                | "check_ports"
+                | "probe_replicas"
+                | "block_traffic"
+                | "observe"
+                | "stop"
+                | "begin_reading"
+                | "continue_reading"
+                | "end_reading"
+                | "find_neighbours"
+                | "find_listening"
             ):
                 own: Steps[Any] = getattr(self, f"_{method}")(*arguments)
                 return own
@@ -415,9 +428,7 @@ class SimulatedEngine:
                 return self._new(step.wanted)
             case "usage":
                 return {
-                    replica.id: _usage_of(replica)
-                    for replica in self._replicas.values()
-                    if replica.state == "running"
+                    replica.id: _usage_of(replica) for replica in self._replicas.values() if replica.state == "running"
                 }
         replica = self._replicas.get(step.id)
         if replica is None:
@@ -701,9 +712,7 @@ def _seen(replica: _Replica, cut_off: Collection[str] = ()) -> ObservedReplica:
         stack=wanted.stack,
         name=(replica.name or replica.id) if wanted.kind == "container" else "",
         address="127.0.0.1",
-        ports=tuple(
-            [(port.target or port.published, 20_000 + int(replica.id[1:])) for port in wanted.spec.ports]
-        ),
+        ports=tuple([(port.target or port.published, 20_000 + int(replica.id[1:])) for port in wanted.spec.ports]),
         grace_s=wanted.spec.stop_grace_period_s,
         is_cut_off=wanted.stack in cut_off,
         is_member=bool(wanted.spec.standbys),

@@ -84,9 +84,7 @@ class CallsExecutedOnce(Checker):
             made = has_open_calls or call in self.history.accepted
             self.demand(made, f"call {call} was executed, but never submitted")
         for call in executed:
-            self.demand(
-                call in retold.executed, f"call {call} was reported as executed, and is not in the agreed log"
-            )
+            self.demand(call in retold.executed, f"call {call} was reported as executed, and is not in the agreed log")
 
     def why_unexercised(self) -> str | None:
         return None if self.history.accepted or self.history.open_calls else "no service call was submitted"

@@ -17,6 +17,4 @@ class CapacityNeverExceeded(ReplicaChecker):
             return
         for record in node.state.nodes():
             load = node.state.load_of(record.name)
-            self.demand(
-                load <= record.capacity, f"{record.name} has {record.capacity} slots, but a load of {load}"
-            )
+            self.demand(load <= record.capacity, f"{record.name} has {record.capacity} slots, but a load of {load}")

@@ -39,9 +39,7 @@ class CommittedNeverLost(Checker):
         entries = self._entries.setdefault(core.cluster, {})
         if ready.apply is not None:
             first = ready.apply.first_index
-            for index, (term, payload) in enumerate(
-                zip(ready.apply.terms, ready.apply.payloads, strict=True), first
-            ):
+            for index, (term, payload) in enumerate(zip(ready.apply.terms, ready.apply.payloads, strict=True), first):
                 self._compare(entries, index, term, payload, core)
         for change in ready.changes:
             if type(change) is BecameLeader:
@@ -52,9 +50,7 @@ class CommittedNeverLost(Checker):
             # A new cluster with the same ID starts from the beginning.
             self._entries.pop(event.cluster, None)
 
-    def _compare(
-        self, entries: dict[int, Committed], index: int, term: int, payload: bytes, core: Raft
-    ) -> None:
+    def _compare(self, entries: dict[int, Committed], index: int, term: int, payload: bytes, core: Raft) -> None:
         digest = blake2b(payload, digest_size=16).digest()
         known = entries.setdefault(index, Committed(term, digest, core.member, core.term))
         if core.term < known.by:

@@ -1,5 +1,4 @@
-"""The invariants of Raft after every step of every member (raft/invariants.py), and equal states after equal entries.
-"""
+"""The invariants of Raft after every step of every member (raft/invariants.py), and equal states after equal entries."""
 
 from __future__ import annotations
 

@@ -16,9 +16,7 @@ class TaskStatesOnlyForward(ReplicaChecker):
     """Compares the replicated states of all tasks between entries."""
 
     name = "task-states-only-forward"
-    promise = (
-        "the state of a task, observed or desired, never returns to an earlier one, and ended tasks do not return"
-    )
+    promise = "the state of a task, observed or desired, never returns to an earlier one, and ended tasks do not return"
 
     def __init__(self, inside: Inside, history: History) -> None:
         super().__init__(inside, history)

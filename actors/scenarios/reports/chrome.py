@@ -18,8 +18,7 @@ def chrome_trace(events: Sequence[Event], messages: Sequence[Sent] = (), *, clus
     lanes = lanes_of(events, cluster)
     tracks = {"cluster": 0} | {node: number for number, node in enumerate(lanes.nodes, start=1)}
     trace: list[dict[str, Any]] = [
-        {"ph": "M", "pid": 1, "tid": tid, "name": "thread_name", "args": {"name": name}}
-        for name, tid in tracks.items()
+        {"ph": "M", "pid": 1, "tid": tid, "name": "thread_name", "args": {"name": name}} for name, tid in tracks.items()
     ]
     trace.append({"ph": "M", "pid": 1, "tid": 0, "name": "process_name", "args": {"name": f"cluster {cluster}"}})
     placed = [(tracks.get(span.of, tracks.get(span.of.split("->")[0], 0)), span) for span in lanes.spans]

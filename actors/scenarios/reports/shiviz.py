@@ -35,9 +35,7 @@ def shiviz_log(events: Sequence[Event], messages: Sequence[Sent] = (), *, cluste
     return "\n".join(lines) + "\n"
 
 
-def _moments(
-    events: Sequence[Event], messages: Sequence[Sent]
-) -> Iterator[tuple[int, int, int, str, int, str]]:
+def _moments(events: Sequence[Event], messages: Sequence[Sent]) -> Iterator[tuple[int, int, int, str, int, str]]:
     """(time, the handled message, 1 if it sends a message after that, host, number of the message, description)."""
     for event in events:
         if event.node is not None:

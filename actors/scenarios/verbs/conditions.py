@@ -120,9 +120,7 @@ class ConditionVerbs(Stage):
             self.pass_until(self.now_ns + MAX_REPORT_NS, lambda: not _is_starting(replicas, self.view))
         self._judge("expect", "", check, self._why_not(check))
 
-    def eventually(
-        self, /, wanted: Wanted | None = None, *, within: str | float = EVENTUALLY, **expected: Any
-    ) -> None:
+    def eventually(self, /, wanted: Wanted | None = None, *, within: str | float = EVENTUALLY, **expected: Any) -> None:
         """Wait until the condition is true. Raises StepFailed if this does not happen in time."""
         check, within_ns = self._prepare(wanted, expected), ns_of(within)
         # Everything that a condition sees only changes through a step of a member or an event, except for the time.
@@ -174,9 +172,7 @@ class ConditionVerbs(Stage):
             if not (name == "services" and had_services) and not getattr(self.view, name):
                 self.warn(f"{verb}: {check} passed, but the cluster has had no {name}, so {NOTHING_CHECKED}")
 
-    def never(
-        self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any
-    ) -> Fault:
+    def never(self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any) -> Fault:
         """From now on, the condition must not become true, for some time or until the result is undone."""
         check = self._prepare(wanted, expected)
         unclear: str | None = None

@@ -18,8 +18,7 @@ from ..stage import CLUSTER, Fault, Stage, released
 
 
 class LinkVerbs(Stage):
-    """Faults of links: "a-b" means both directions, "a->b" one, a target alone all of its links, and "all" all links.
-    """
+    """Faults of links: "a-b" means both directions, "a->b" one, a target alone all of its links, and "all" all links."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -80,9 +79,7 @@ class LinkVerbs(Stage):
         """Lose a fraction of the messages."""
         return self._worsen(links, "loss", for_, {"loss": share_of(share)})
 
-    def duplicate(
-        self, share: str | float, *, links: Links = "all", for_: str | float | None = None
-    ) -> Fault:
+    def duplicate(self, share: str | float, *, links: Links = "all", for_: str | float | None = None) -> Fault:
         """Deliver a fraction of the messages twice."""
         return self._worsen(links, "duplicate", for_, {"duplicate": share_of(share)})
 
@@ -94,9 +91,7 @@ class LinkVerbs(Stage):
         """Remove all faults from the links of these nodes. On an existing cluster, return them to their original
         state."""
         nodes = self.nodes_of(target)
-        touched = {
-            pair: None for pair in (*self._layers, *self._cut_by) if pair[0] in nodes or pair[1] in nodes
-        }
+        touched = {pair: None for pair in (*self._layers, *self._cut_by) if pair[0] in nodes or pair[1] in nodes}
         if self.door is None:
             cut = [(link.source, link.target) for link in self.view.links if link.cut]
             cut = [pair for pair in cut if pair[0] in nodes or pair[1] in nodes]

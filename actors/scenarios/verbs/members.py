@@ -127,9 +127,7 @@ class MemberVerbs(Stage):
 
     # -- membership
 
-    def add(
-        self, name: str | None = None, *, capacity: int | None = None, within: str | float = "10s"
-    ) -> str:
+    def add(self, name: str | None = None, *, capacity: int | None = None, within: str | float = "10s") -> str:
         """Add a node, and return its name. Raises StepFailed if the cluster does not confirm it in time."""
         request = AddNodeRequest(name=name, capacity=capacity)
         answer = StepChange(self, "add", within).ask(request, name or "a node", UNLESS_SENT)
@@ -322,9 +320,7 @@ class MemberVerbs(Stage):
         of these nodes and their disks at once, after which the nodes restart. Flip a bit, which is detected at the
         next start."""
         if self.orchestrator_settings.disks is None:
-            raise StepFailed(
-                "disk: the nodes store data in memory only; start the cluster with simulated disks"
-            )
+            raise StepFailed("disk: the nodes store data in memory only; start the cluster with simulated disks")
         if slow is None and full is None and failing is None and not lose_power and not flip_bit:
             raise ValueError("disk: nothing happens; add slow, full, failing, lose_power or flip_bit")
         nodes, number = self.nodes_of(of), self.new_number()

@@ -107,9 +107,7 @@ class ServiceVerbs(Stage):
         _warn_of_second_writers(self, "submit", answer)
         call = str(answer["service_id"])
         if within is not None and answer["status"] != "executed":
-            raise StepFailed(
-                f"submit: the call was not executed within {ns_of(within) / 1e9:g} s: {answer['status']}"
-            )
+            raise StepFailed(f"submit: the call was not executed within {ns_of(within) / 1e9:g} s: {answer['status']}")
         if within is None:
             change.leave_open(partial(self._read_call_progress, call))
         return call
@@ -185,8 +183,7 @@ class ServiceVerbs(Stage):
         self._roll_out("resume_update", services, lambda name: ResumeUpdate(service=name), None)
 
     def run_now(self, services: str | list[str]) -> None:
-        """Start a run of cron services, regardless of their schedules. Raises StepFailed if this is not possible now.
-        """
+        """Start a run of cron services, regardless of their schedules. Raises StepFailed if this is not possible now."""
         names, change = _listed(services), StepChange(self, "run_now", None)
         for name in names:
             change.ask(RunService(service=name), name, ONCE)
@@ -366,9 +363,7 @@ class ServiceVerbs(Stage):
         promise.on_settled(heard)
         return lambda: promise.kept and promise.error is None and promise.value["status"] == "executed"
 
-    def read(
-        self, key: str, *, via: str | list[str] = "leader", within: str | float | None = None
-    ) -> int | None:
+    def read(self, key: str, *, via: str | list[str] = "leader", within: str | float | None = None) -> int | None:
         """Read a service's number of replicas linearizably, through a node. None if the service does not exist or
         there was no answer. With `within`, the request is repeated every second, and a missing answer is a failure
         (StepFailed)."""

@@ -53,9 +53,7 @@ class Fleet:
         self.columns = tuple(columns)
         self.capacity = np.array(capacity, dtype=np.int64).reshape(-1, len(self.columns))
         nodes = len(self.capacity)
-        self.devices = (
-            np.zeros(nodes, dtype=np.int64) if devices is None else np.array(devices, dtype=np.int64)
-        )
+        self.devices = np.zeros(nodes, dtype=np.int64) if devices is None else np.array(devices, dtype=np.int64)
         self.models = tuple(models) or ("",) * nodes
         if len(self.devices) != nodes or len(self.models) != nodes:
             raise ValueError(
@@ -93,9 +91,7 @@ class Fleet:
                 hint=f"give one amount for each of {', '.join(self.columns)}",
             )
         if min(wanted.amounts, default=0) < 0:
-            raise InvalidRequest(
-                "an amount is negative", path="$.amounts", hint="write 0 for what is not needed"
-            )
+            raise InvalidRequest("an amount is negative", path="$.amounts", hint="write 0 for what is not needed")
         if wanted.gpus < 0 or not 1 <= wanted.gpu_milli <= WHOLE:
             raise InvalidRequest(
                 f"{wanted.gpus} GPUs of {wanted.gpu_milli} milli each cannot be reserved",

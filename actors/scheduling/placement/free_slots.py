@@ -77,9 +77,7 @@ def _up_to(count: int, taken: Callable[[int], Ints], low: int, high: int, *, fro
     return below
 
 
-def spread_over(
-    levels: Sequence[Ints], free: Ints, count: int, slots_per_replica: int, most: Ints, held: Ints
-) -> Ints:
+def spread_over(levels: Sequence[Ints], free: Ints, count: int, slots_per_replica: int, most: Ints, held: Ints) -> Ints:
     """Like `spread`, but first evenly over groups of nodes, including the replicas that the service already has
     (`held`).
 
@@ -100,9 +98,7 @@ def spread_over(
     return placed
 
 
-def take_away_over(
-    levels: Sequence[Ints], free: Ints, held: Ints, count: int, slots_per_replica: int = 1
-) -> Ints:
+def take_away_over(levels: Sequence[Ints], free: Ints, held: Ints, count: int, slots_per_replica: int = 1) -> Ints:
     """Like `take_away`, but from the fullest groups first, so that the remaining replicas are spread over groups as
     evenly as possible."""
     if not levels:

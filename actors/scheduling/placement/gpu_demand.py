@@ -38,9 +38,7 @@ class Mix(msgspec.Struct, frozen=True, kw_only=True):
     total: float  # the sum of the weights; 0 in an empty mix
     singles: int  # the number of asks with one device
     gpus: Ints  # int64[asks - singles]: the number of devices of the others
-    usable: (
-        Floats  # float64[1001, asks]: how much of a device with this many free milli an ask can use: all or nothing
-    )
+    usable: Floats  # float64[1001, asks]: how much of a device with this many free milli an ask can use: all or nothing
     will_do: Ints  # int64[1001, asks - singles]: 1 if a device with this many free milli can be one of several
 
 
@@ -119,9 +117,7 @@ def _mix(fleet: Fleet, counts: dict[Reservation, int]) -> Mix:
     singles = sum(gpus == 1 for gpus, _ in asks)
     minds = any(kind.models for kind, _ in kinds)
     return Mix(
-        amounts=np.array([kind.amounts for kind, _ in kinds], dtype=np.int64)
-        .reshape(-1, len(fleet.columns))
-        .T.copy(),
+        amounts=np.array([kind.amounts for kind, _ in kinds], dtype=np.int64).reshape(-1, len(fleet.columns)).T.copy(),
         model_will_do=np.array([fleet.model_mask(kind) for kind, _ in kinds]).T if minds else None,
         weights=weights,
         total=float(so_far),

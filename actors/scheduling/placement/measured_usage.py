@@ -43,8 +43,7 @@ class Measured:
         other._round = self._round
         other._reported, other._of_one = dict(self._reported), dict(self._of_one)
         other._since = {
-            node: {placed: dict(used) for placed, used in rounds.items()}
-            for node, rounds in self._since.items()
+            node: {placed: dict(used) for placed, used in rounds.items()} for node, rounds in self._since.items()
         }
         return other
 
@@ -164,8 +163,7 @@ class Loads:
                 self._used[metric] = self._used[metric] + units * counts
 
     def after(self, service: str, needs: Needs, node: int, count: int) -> int:
-        """The percentage for one node after adding replicas of a service, or removing them if the number is negative.
-        """
+        """The percentage for one node after adding replicas of a service, or removing them if the number is negative."""
         expected = self._measured.expected(service, needs)
         level = max(
             (

@@ -68,9 +68,7 @@ class Mixed:
             free = self._fleet.gpu_free[nodes]
             rows, devices = (free >= wanted.gpu_milli).nonzero()
             free = free[rows, devices]
-            values = self._sum(
-                weights[rows], usable[rows] + more_usable[free], will_do[rows] + more_will_do[free]
-            )
+            values = self._sum(weights[rows], usable[rows] + more_usable[free], will_do[rows] + more_will_do[free])
             gains = np.full((len(nodes), self._fleet.gpu_free.shape[1]), -np.inf)
             gains[rows, devices] = values
             best = gains.argmax(axis=1)

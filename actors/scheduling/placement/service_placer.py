@@ -308,8 +308,7 @@ class ServicePlacer:
         percent = loads.percent()
         chosen = np.zeros(most.size, dtype=np.int64)
         queue = [
-            (sign * int(percent[node]), -sign * int(free[node]), sign * node)
-            for node in np.flatnonzero(most).tolist()
+            (sign * int(percent[node]), -sign * int(free[node]), sign * node) for node in np.flatnonzero(most).tolist()
         ]
         heapq.heapify(queue)
         for _ in range(min(count, int(most.sum()))):

@@ -68,9 +68,7 @@ class Forecast:
     """`state` is a copy that this object may change. now_ms: the time on the cluster clock. measured: the leader's
     measurements, which are not changed."""
 
-    def __init__(
-        self, state: ClusterState, term: int, now_ms: int, measured: Measured | None = None
-    ) -> None:
+    def __init__(self, state: ClusterState, term: int, now_ms: int, measured: Measured | None = None) -> None:
         self.state = state
         self._scores = Scores(None if measured is None else measured.copy())
         self.steps: list[ForecastStep] = []

@@ -70,12 +70,7 @@ class SurvivalPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag
 
 
 PlanRequest = (
-    ServicePlanRequest
-    | StackPlanRequest
-    | CallPlanRequest
-    | DrainPlanRequest
-    | LossPlanRequest
-    | SurvivalPlanRequest
+    ServicePlanRequest | StackPlanRequest | CallPlanRequest | DrainPlanRequest | LossPlanRequest | SurvivalPlanRequest
 )
 
 

@@ -148,9 +148,7 @@ class _Proof:
     def _taken(self, kind: _EqualServices, demands: list[tuple[_EqualServices | None, int]]) -> int:
         """The maximum room of this kind that others could use."""
         others = [(other, count) for other, count in demands if other is not None and other is not kind]
-        return sum(
-            _worth(other.needs, kind.needs) * count for other, count in (*others, *(self._waiting or ()))
-        )
+        return sum(_worth(other.needs, kind.needs) * count for other, count in (*others, *(self._waiting or ())))
 
     def _demands(self) -> list[tuple[_EqualServices, int]] | None:
         """Replicas that wait or move anyway, and could be placed first. None if their number cannot be limited."""

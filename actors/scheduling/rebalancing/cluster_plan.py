@@ -246,9 +246,7 @@ class _Spreading:
         self._taken: Ints | None = fleet.taken.copy() if fleet.state.unsettled() else None
         """Waiting replicas may take the room that a move releases before the next one starts, so only arrivals count.
         """
-        self._services = [
-            number for number in self._able() if fleet.services()[number].spec.placement.preferences
-        ]
+        self._services = [number for number in self._able() if fleet.services()[number].spec.placement.preferences]
 
     def _able(self) -> list[int]:
         """The numbers of services with replicas that can still move."""

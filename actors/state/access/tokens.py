@@ -1,5 +1,4 @@
-"""The tokens with which people and programs use the clusters: what each may do, and until when. Only cluster 0 has any.
-"""
+"""The tokens with which people and programs use the clusters: what each may do, and until when. Only cluster 0 has any."""
 
 from __future__ import annotations
 

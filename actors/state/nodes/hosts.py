@@ -99,9 +99,7 @@ def move(hosts: Hosts, tables: ClusterTables, change: Change, command: c.MoveHos
     Only one host can run at an address, and its key proves which one it is. If another one is recorded there, that one
     has moved as well, and will say so when it starts."""
     known = hosts.known(command.id)
-    moved = replace(
-        known, address=command.address, api=command.api, version=command.version, rules=command.rules
-    )
+    moved = replace(known, address=command.address, api=command.api, version=command.version, rules=command.rules)
     if moved == known:
         return hosts
     taken = _at(hosts, command.address)

@@ -35,9 +35,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
         spec = dict(service.earlier).get(command.to_version)
         if spec is None:
             kept = ", ".join(str(version) for version, _ in service.earlier) or "none"
-            raise Refused(
-                "no-earlier", f"{command.name} has no spec of version {command.to_version}; there is {kept}"
-            )
+            raise Refused("no-earlier", f"{command.name} has no spec of version {command.to_version}; there is {kept}")
         if tables.rules >= Rules.ROLLBACKS_KEEP_GUARDS:
             spec = keep_guards_since(spec, service, command.to_version, tables.rules)
         if keeps_count:

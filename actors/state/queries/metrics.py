@@ -38,7 +38,6 @@ def cluster_counts(tables: ClusterTables) -> ClusterCounts:
         "replicas": {"pending": sum([service.pending for service in services])}
         | {state.name.lower(): placed[state] for state in _PLACED},
         "services": [
-            ServiceCounts(one.name, one.replicas - one.completed, tables.running.get(one.number, 0))
-            for one in services
+            ServiceCounts(one.name, one.replicas - one.completed, tables.running.get(one.number, 0)) for one in services
         ],
     }

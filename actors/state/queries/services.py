@@ -221,9 +221,7 @@ class ServiceQueries:
     def crons(self) -> list[CronService]:
         """Scheduled services, in the order of creation."""
         return [
-            CronService(
-                service.name, service.version, service.spec, service.cron.decided_ms if service.cron else None
-            )
+            CronService(service.name, service.version, service.spec, service.cron.decided_ms if service.cron else None)
             for service in self._tables.services.crons()
         ]
 
@@ -280,9 +278,7 @@ class ServiceQueries:
                 )
                 specs.setdefault(kind, kept)
                 counts[kind] = counts.get(kind, 0) + service.replicas
-        return tuple(
-            [(needs_of(ServiceSpec(reservations=specs[kind])), many) for kind, many in counts.items()]
-        )
+        return tuple([(needs_of(ServiceSpec(reservations=specs[kind])), many) for kind, many in counts.items()])
 
     def nested(self) -> tuple[NestedRecord, ...]:
         """The services that are clusters, in the order of creation."""

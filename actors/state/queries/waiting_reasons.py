@@ -228,9 +228,7 @@ class Explanation(msgspec.Struct, frozen=True, kw_only=True):
     nodes: tuple[tuple[str, str], ...]
 
 
-def explain(
-    state: Queries, service: str, most: int | None = None, now_ms: int | None = None
-) -> Explanation | None:
+def explain(state: Queries, service: str, most: int | None = None, now_ms: int | None = None) -> Explanation | None:
     """Why the replicas of a service wait. None if none waits or the service does not exist.
 
     most: the maximum number of nodes with individual reasons, or None for all. now_ms: the time on the cluster clock,

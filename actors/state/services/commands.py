@@ -144,14 +144,8 @@ def check_spec(tables: ClusterTables, command: c.PutService) -> None:
     check_version(command.name, service, command.version)
     if service is not None and service.spec.mode != command.spec.mode:
         raise Refused("mode", cannot_become(command.name, service.spec.mode, command.spec.mode))
-    if (
-        service is not None
-        and service.version
-        and (service.spec.cluster is None) != (command.spec.cluster is None)
-    ):
-        what, other = (
-            ("not a cluster", "one") if service.spec.cluster is None else ("a cluster", "another service")
-        )
+    if service is not None and service.version and (service.spec.cluster is None) != (command.spec.cluster is None):
+        what, other = ("not a cluster", "one") if service.spec.cluster is None else ("a cluster", "another service")
         reason = f"{command.name} is {what} and cannot become {other}"
         raise Refused("kind", f"{reason}; remove it first, or choose another name")
     fault = "" if command.spec.cluster is None else nested.fault_of_hosts(tables)
@@ -291,9 +285,7 @@ def resume_update(tables: ClusterTables, change: Change, command: c.ResumeUpdate
     return _steer(tables, change, command, goes_on=True)
 
 
-def _steer(
-    tables: ClusterTables, change: Change, command: c.PauseUpdate | c.ResumeUpdate, *, goes_on: bool
-) -> Outcome:
+def _steer(tables: ClusterTables, change: Change, command: c.PauseUpdate | c.ResumeUpdate, *, goes_on: bool) -> Outcome:
     service = tables.services.known(command.name)
     check_version(command.name, service, command.version)
     if service.update is None or service.update.completed_ms is not None:

@@ -24,9 +24,7 @@ def run_due(tables: ClusterTables, change: Change, command: c.RunDue) -> Outcome
     """Scheduled times of a service have come."""
     service = tables.services.known(command.name)
     if not service.spec.is_cron or service.version != command.version:
-        reason = (
-            f"{command.name} is at version {service.version}; this was decided on version {command.version}"
-        )
+        reason = f"{command.name} is at version {service.version}; this was decided on version {command.version}"
         raise Refused("stale-version", reason)
     if service.is_stopped:
         return Outcome(duplicate=True, version=service.version)
@@ -35,9 +33,7 @@ def run_due(tables: ClusterTables, change: Change, command: c.RunDue) -> Outcome
         if not command.is_reset or command.up_to_ms == cron.decided_ms:
             return Outcome(duplicate=True, version=service.version)
         change.emit("cron-reset", service=service.name, decided_ms=cron.decided_ms, up_to_ms=command.up_to_ms)
-    service.cron = msgspec.structs.replace(
-        cron, decided_ms=command.up_to_ms, missed=cron.missed + command.missed
-    )
+    service.cron = msgspec.structs.replace(cron, decided_ms=command.up_to_ms, missed=cron.missed + command.missed)
     if command.missed:
         change.emit("cron-missed", service=service.name, missed=command.missed, up_to_ms=command.up_to_ms)
     if command.run_ms is not None:

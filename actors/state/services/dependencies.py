@@ -131,9 +131,7 @@ def _is_being_replaced(service: Service | None, tables: ClusterTables) -> bool:
     return len(started) < service.replicas - service.done
 
 
-def _not_so(
-    conditions: Iterable[tuple[str, str]], tables: ClusterTables, most: int | None = None
-) -> tuple[str, ...]:
+def _not_so(conditions: Iterable[tuple[str, str]], tables: ClusterTables, most: int | None = None) -> tuple[str, ...]:
     found = (
         f"{name} to be {condition}{_why_never(name, condition, tables)}"
         for name, condition in conditions

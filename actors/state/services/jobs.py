@@ -1,5 +1,4 @@
-"""Jobs: their time limit, and that a new version of a service starts after the jobs that it depends on have finished.
-"""
+"""Jobs: their time limit, and that a new version of a service starts after the jobs that it depends on have finished."""
 
 from __future__ import annotations
 

@@ -34,9 +34,7 @@ def descendants(clusters: Iterable[str], removed: str) -> list[str]:
     name, _, lives = removed.partition(LIVES)
     prefix = f"{lives}." if lives else ""
     return [
-        other
-        for other in clusters
-        if other.startswith(f"{name}.") and other.partition(LIVES)[2].startswith(prefix)
+        other for other in clusters if other.startswith(f"{name}.") and other.partition(LIVES)[2].startswith(prefix)
     ]
 
 

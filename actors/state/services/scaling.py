@@ -1,5 +1,4 @@
-"""The number of replicas of an autoscaled service: initially the user's number, then the one determined by its usage.
-"""
+"""The number of replicas of an autoscaled service: initially the user's number, then the one determined by its usage."""
 
 from __future__ import annotations
 

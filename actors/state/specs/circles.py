@@ -8,9 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 CIRCLE_HINT = "remove one of them from depends_on"
 
 
-def find_circle(
-    name: str, depends_on: Callable[[str], Iterable[str]], most: int | None = None
-) -> tuple[str, ...]:
+def find_circle(name: str, depends_on: Callable[[str], Iterable[str]], most: int | None = None) -> tuple[str, ...]:
     """The shortest circular dependency of a service, `("a", "b", "a")`. Empty if there is none.
 
     most: the maximum number of services to search, None = all.

@@ -20,9 +20,7 @@ def spec_view(spec: ServiceSpec, *, rules: int = NEWEST_RULES) -> dict[str, Any]
     shown = redacted(spec, rules) if rules >= Rules.CREDENTIALS_ARE_HIDDEN else _without_secrets(spec)
     view: dict[str, Any] = msgspec.to_builtins(shown)
     if spec.ports:
-        view["ports"] = [
-            shown | {"mode": port.mode} for port, shown in zip(spec.ports, view["ports"], strict=True)
-        ]
+        view["ports"] = [shown | {"mode": port.mode} for port, shown in zip(spec.ports, view["ports"], strict=True)]
     return view
 
 
@@ -35,9 +33,7 @@ def redacted(spec: ServiceSpec, rules: int = NEWEST_RULES) -> ServiceSpec:
 def _without_secrets(spec: ServiceSpec) -> ServiceSpec:
     if not spec.secrets:
         return spec
-    shown = [
-        msgspec.structs.replace(secret, content="", is_base64=False, is_redacted=True) for secret in spec.secrets
-    ]
+    shown = [msgspec.structs.replace(secret, content="", is_base64=False, is_redacted=True) for secret in spec.secrets]
     return msgspec.structs.replace(spec, secrets=tuple(shown))
 
 

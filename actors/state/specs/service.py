@@ -478,9 +478,7 @@ NEWER_IN_SPECS = {
 
 def tidied(spec: ServiceSpec) -> ServiceSpec:
     """A copy of the spec without parts that only contain default values, so that equal specs have equal bytes."""
-    said_nothing: dict[str, object] = {
-        name: part for name, part in _PARTS.items() if getattr(spec, name) == part
-    }
+    said_nothing: dict[str, object] = {name: part for name, part in _PARTS.items() if getattr(spec, name) == part}
     if spec.autoscale is not None and spec.autoscale.stabilisation_s == _CALM:
         said_nothing["autoscale"] = msgspec.structs.replace(spec.autoscale, stabilisation_s=_CALM)
     return msgspec.structs.replace(spec, **said_nothing)
@@ -489,9 +487,7 @@ def tidied(spec: ServiceSpec) -> ServiceSpec:
 _CALM = Autoscale(max=1, target=1).stabilisation_s
 # Only once, because determining the fields of a class takes a millisecond.
 _PARTS: dict[str, _Spec] = {
-    field.name: field.default
-    for field in msgspec.structs.fields(ServiceSpec)
-    if isinstance(field.default, _Spec)
+    field.name: field.default for field in msgspec.structs.fields(ServiceSpec) if isinstance(field.default, _Spec)
 }
 
 
@@ -583,9 +579,7 @@ def in_order_of(spec: ServiceSpec, before: ServiceSpec) -> ServiceSpec:
         one, other = getattr(spec, field), getattr(before, field)
         if one != other and sorted(one, key=_packed) == sorted(other, key=_packed):
             # A health check without a port uses the first one.
-            asks_first = (
-                field == "ports" and spec.healthcheck is not None and spec.healthcheck.http.startswith("/")
-            )
+            asks_first = field == "ports" and spec.healthcheck is not None and spec.healthcheck.http.startswith("/")
             if not asks_first or one[0] == other[0]:
                 same[field] = other
     kept, was = spec.reservations, before.reservations

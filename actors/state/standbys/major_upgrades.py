@@ -39,10 +39,12 @@ def begin_upgrade(tables: ClusterTables, change: Change, command: c.UpgradeDatab
         template=service.template,
         group=database.number,
         # The founder is beside the primary, so the dump stays on one host.
-        engines=tuple(sorted(
-            [engine for engine in database.engines if engine is not None],
-            key=lambda engine: engine not in tables.volumes.engines_with(database.volume),
-        )),
+        engines=tuple(
+            sorted(
+                [engine for engine in database.engines if engine is not None],
+                key=lambda engine: engine not in tables.volumes.engines_with(database.volume),
+            )
+        ),
         switch=None if last is None else last.switch,
     )
     if tables.services.find(upgrade.successor) is not None:

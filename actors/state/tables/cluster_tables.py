@@ -153,10 +153,7 @@ class ClusterTables:
         self.nodes.set(record)
         self.count(replicas, +1)
         suspects = replicas.service_numbers()
-        if (
-            record == msgspec.structs.replace(before, status=record.status)
-            and record.availability == "active"
-        ):
+        if record == msgspec.structs.replace(before, status=record.status) and record.availability == "active":
             # Whether a node responds does not affect where replicas are allowed. Only misplaced ones have to be
             # counted again.
             suspects = [number for number in suspects if not self._suits(number, record.number)]

@@ -24,9 +24,7 @@ ENGINE = "engine"
 class Room:
     """The free resources on each node, which a plan updates. `open` nodes accept new replicas."""
 
-    def __init__(
-        self, names: list[str], free: Ints, is_open: Mask, devices: gpus.Devices | None = None
-    ) -> None:
+    def __init__(self, names: list[str], free: Ints, is_open: Mask, devices: gpus.Devices | None = None) -> None:
         self._names = names
         self._free = free
         self.open = is_open
@@ -299,9 +297,7 @@ class NodeTable:
         self.roster += 1
         self._forget_attributes()
         present = self.present()
-        self._addresses = {
-            (record.host, record.port): record.number for record in present if record.port is not None
-        }
+        self._addresses = {(record.host, record.port): record.number for record in present if record.port is not None}
 
     def set_incarnation(self, number: int, incarnation: int) -> None:
         self.records[number] = msgspec.structs.replace(

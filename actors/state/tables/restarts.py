@@ -76,9 +76,7 @@ def ended(
     place = np.minimum(np.searchsorted(known[:, SLOT], slots), max(len(known) - 1, 0))
     if len(known):
         is_known = known[place, SLOT] == slots
-        in_window = is_known & (
-            (now_ms - known[place, SINCE] <= policy.window_s * 1_000) if policy.window_s else True
-        )
+        in_window = is_known & ((now_ms - known[place, SINCE] <= policy.window_s * 1_000) if policy.window_s else True)
         if policy.reset_s:
             in_window &= ran_ms < policy.reset_s * 1_000
         rows[in_window, ATTEMPTS] = known[place, ATTEMPTS][in_window]

@@ -292,9 +292,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         if (self.rerun == "due" and not rows) or (self.rerun == "begun" and is_completed(self)):
             self.rerun = ""
 
-    def become(
-        self, spec: ServiceSpec, index: int, *, keeps_template: bool = False, scales: bool = False
-    ) -> None:
+    def become(self, spec: ServiceSpec, index: int, *, keeps_template: bool = False, scales: bool = False) -> None:
         """Set another spec as the next version. The previous one is stored, unless a service call changes only the
         number of replicas. `scales`: the user sets the number, even if the spec already contained it."""
         if self.version and not keeps_template:
@@ -454,12 +452,7 @@ def desired(spec: ServiceSpec, before: ServiceSpec | None, present: int, *, scal
         return present
     if spec.autoscale is None:
         return min(spec.replicas, 1) * (spec.standbys + 1) if spec.standbys else spec.replicas
-    keeps = (
-        before is not None
-        and before.autoscale is not None
-        and before.replicas == spec.replicas
-        and not scales
-    )
+    keeps = before is not None and before.autoscale is not None and before.replicas == spec.replicas and not scales
     return spec.autoscale.within(present if keeps else spec.replicas)
 
 

@@ -495,9 +495,7 @@ class TaskTable:
             return
         kept = self.service != HOLE
         for name, column in self._data.items():
-            self._data[name] = np.concatenate(
-                (column[: self._end][kept], np.zeros(SPARE_ROWS, dtype=column.dtype))
-            )
+            self._data[name] = np.concatenate((column[: self._end][kept], np.zeros(SPARE_ROWS, dtype=column.dtype)))
         self._end, self._holes = int(kept.sum()), 0
         self._by_service.forget()
         self._by_node.forget()

@@ -207,6 +207,4 @@ def _kept_images(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -
 def held_devices(tables: ClusterTables, tasks: Tasks) -> dict[int, tuple[tuple[int, ...], int]]:
     """By the number of the tasks' needs: the allocated GPUs, and how much of each."""
     held = {kind: gpus.held(tables.needs.all[kind]) for kind in tasks.needs_numbers()}
-    return {
-        kind: (tuple([device for device, _ in pairs]), pairs[0][1] if pairs else 0) for kind, pairs in held.items()
-    }
+    return {kind: (tuple([device for device, _ in pairs]), pairs[0][1] if pairs else 0) for kind, pairs in held.items()}

@@ -21,9 +21,7 @@ def take_notices(tables: ClusterTables, node: int, told: tuple[Notice, ...]) -> 
     now = tuple(
         [
             before.get(notice)
-            or StoredNotice(
-                notice=notice, next_ms=clock_ms + round(notice.retry_s * 1_000) if notice.retry_s else None
-            )
+            or StoredNotice(notice=notice, next_ms=clock_ms + round(notice.retry_s * 1_000) if notice.retry_s else None)
             for notice in told
         ]
     )

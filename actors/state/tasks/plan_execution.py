@@ -81,9 +81,7 @@ def _stop(tables: ClusterTables, change: Change, service: Service, stops: Ints) 
     tables.release(change, surplus, "tasks-stopped")
 
 
-def _retire(
-    tables: ClusterTables, change: Change, service: Service, retires: Ints, preempted_by: str
-) -> None:
+def _retire(tables: ClusterTables, change: Change, service: Service, retires: Ints, preempted_by: str) -> None:
     """End these tasks, whose slots are still needed. IDs are never reused, so an outdated plan does no harm."""
     replicas = tables.tasks.in_runs(retires).of_services([service.number]).desired()
     if not preempted_by:

@@ -624,8 +624,7 @@ class ReportNodes(msgspec.Struct, frozen=True, kw_only=True, array_like=True, ta
 
 
 class Ended(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """Why a task has ended, in readable form. `reason` contains the last lines of its output, up to 1,000 characters.
-    """
+    """Why a task has ended, in readable form. `reason` contains the last lines of its output, up to 1,000 characters."""
 
     task: int
     exit_code: int | None = None
@@ -1188,7 +1187,14 @@ class ReportDelivery(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 
 OF_SERVICES = (
-    RestartService, StopService, StartService, PauseUpdate, ResumeUpdate, RunNow, RemoveService, CreateTemporaryService
+    RestartService,
+    StopService,
+    StartService,
+    PauseUpdate,
+    ResumeUpdate,
+    RunNow,
+    RemoveService,
+    CreateTemporaryService,
 )
 """What tokens for single stacks may do to their services. A rollback could bring back privileges that an administrator
 gave to another image with the same name."""

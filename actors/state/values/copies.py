@@ -109,9 +109,18 @@ class PoolStep(msgspec.Struct, frozen=True):
     """A decision of the leader about a pool (`state/copies/steps.py`)."""
 
     verb: Literal[
-        "place", "convert", "settle",
-        "add", "confirm", "trust", "distrust", "retire", "forget",
-        "seal", "unseal", "take-over",
+        "place",
+        "convert",
+        "settle",
+        "add",
+        "confirm",
+        "trust",
+        "distrust",
+        "retire",
+        "forget",
+        "seal",
+        "unseal",
+        "take-over",
     ]
     engine: str = ""
     volumes: tuple[str, ...] = ()

@@ -31,9 +31,7 @@ def positions(size: int) -> Ints:
     return _FIRST_POSITIONS[:size] if size <= _FIRST_POSITIONS.size else np.arange(size)
 
 
-def pack(
-    rows: Iterable[tuple[int, ...]] | npt.NDArray[np.integer], dtype: np.dtype[np.signedinteger]
-) -> bytes:
+def pack(rows: Iterable[tuple[int, ...]] | npt.NDArray[np.integer], dtype: np.dtype[np.signedinteger]) -> bytes:
     """Rows of equal width as bytes."""
     array = rows if isinstance(rows, np.ndarray) else np.array(tuple(rows), dtype=np.int64)
     return array.astype(dtype).tobytes()

@@ -1,5 +1,4 @@
-"""The answers about the replicated state in plain values: nodes, services, tasks, calls, and the results of commands.
-"""
+"""The answers about the replicated state in plain values: nodes, services, tasks, calls, and the results of commands."""
 
 from __future__ import annotations
 
@@ -69,9 +68,7 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The replicated services that were on it when its drain began, each with how many replicas ran in the cluster."""
 
 
-UpdateState = Literal[
-    "updating", "paused", "completed", "rollback_started", "rollback_paused", "rollback_completed"
-]
+UpdateState = Literal["updating", "paused", "completed", "rollback_started", "rollback_paused", "rollback_completed"]
 """The states of an update, named as in Swarm. A service that was never updated has none of them."""
 
 

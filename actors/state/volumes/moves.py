@@ -129,9 +129,7 @@ def continue_move(tables: ClusterTables, change: Change, command: ContinueVolume
 def _together(tables: ClusterTables, move: VolumeMove) -> tuple[str, ...]:
     """The volumes at the source that have to move together now."""
     found = [other for volume in move.volumes for other in connected(tables, volume)]
-    return tuple(
-        sorted(dict.fromkeys([one for one in found if tables.volumes.engines_with(one) != (move.target,)]))
-    )
+    return tuple(sorted(dict.fromkeys([one for one in found if tables.volumes.engines_with(one) != (move.target,)])))
 
 
 def _go_on(tables: ClusterTables, change: Change, move: VolumeMove) -> None:

@@ -20,9 +20,7 @@ from ..questions import echo_needs, require_consent
 _PERMISSIONS: Table[Answer] = Table(
     Column("Permission", "name"),
     Column("Stack", "stack"),
-    Column(
-        "Access", lambda item: "use" if item["kind"] != "mount" else "read" if item["read_only"] else "write"
-    ),
+    Column("Access", lambda item: "use" if item["kind"] != "mount" else "read" if item["read_only"] else "write"),
 )
 
 
@@ -36,9 +34,7 @@ def permission() -> None:
 @shown_as(_PERMISSIONS)
 def _list(client: Client, stack: str | None) -> Answer:
     """List the paths and privileges that stacks may use."""
-    permissions = [
-        item for item in client.ask("GET", "permissions")["results"] if stack in (None, item["stack"])
-    ]
+    permissions = [item for item in client.ask("GET", "permissions")["results"] if stack in (None, item["stack"])]
     return {"metadata": {"count": len(permissions)}, "results": permissions}
 
 
@@ -66,9 +62,7 @@ def _grant(client: Client, name: str, is_agreed: bool) -> None:
     host.grant_permissions([need.permission for need in missing])
     click.echo(f"{counted(len(missing), 'permission')} granted to stack {name}")
     refused = {
-        problem["service"]
-        for problem in client.ask("GET", "health")["problems"]
-        if problem["kind"] == "not-allowed"
+        problem["service"] for problem in client.ask("GET", "health")["problems"] if problem["kind"] == "not-allowed"
     }
     for service in sorted(refused.intersection(services)):
         client.ask("POST", f"services/{service}/restart")

@@ -79,9 +79,7 @@ def test_a_leader_that_nobody_hears_is_replaced_with_its_replicas(clocked: Yard)
     clocked.until(lambda: old not in clocked.picture()["services"][0]["load_distribution"])
     clocked.until(lambda: services(clocked) == {"web": 25})
     clocked.heal()
-    clocked.until(
-        lambda: [node["stats"].get("state") for node in clocked.picture()["nodes"]].count("FOLLOWER") == 4
-    )
+    clocked.until(lambda: [node["stats"].get("state") for node in clocked.picture()["nodes"]].count("FOLLOWER") == 4)
     assert clocked.submit(web=30)["status"] == "executed"
 
 
@@ -108,9 +106,7 @@ def test_a_service_is_made_changed_and_removed_by_its_name(clocked: Yard):
 def test_a_drained_node_is_empty_when_its_replicas_run_elsewhere(clocked: Yard):
     clocked.submit(web=25)
     node = clocked.picture()["nodes"][0]["address"]
-    answer = clocked.ask(
-        UpdateNodeRequest(node=node, body={"availability": "drain", "drain": {"max_parallel": 2}})
-    )
+    answer = clocked.ask(UpdateNodeRequest(node=node, body={"availability": "drain", "drain": {"max_parallel": 2}}))
     assert (answer["availability"], answer["drain"]["max_parallel"]) == ("drain", 2)
     clocked.until(lambda: node not in clocked.picture()["services"][0]["load_distribution"])
     clocked.until(lambda: services(clocked) == {"web": 25})
@@ -121,9 +117,7 @@ def test_devices_and_profiles_are_the_same_on_both_clocks(clocked: Yard):
     clocked.ask(UpdateNodeRequest(node=node, body={"resources": {"gpus": 2}, "gpu_model": "T4"}))
     kept = {"gpus": 1, "gpu_milli": 400, "gpu_models": ["T4"]}
     clocked.ask(
-        ChangeService(
-            service="web", body={"replicas": 4, "reservations": kept, "placement": {"profile": "mixed"}}
-        )
+        ChangeService(service="web", body={"replicas": 4, "reservations": kept, "placement": {"profile": "mixed"}})
     )
     clocked.until(lambda: services(clocked) == {"web": 4})
     tasks = clocked.ask(DescribeTasks(service="web"))["results"]
@@ -149,9 +143,7 @@ def test_a_bad_version_is_rolled_back_and_a_good_one_stays(clocked: Yard):
 
     clocked.ask(ChangeService(service="web", body=body))
     clocked.until(lambda: services(clocked) == {"web": 6})
-    clocked.ask(
-        ChangeService(service="web", body=body | {"image": "b", "simulate": {"fails_to_start": True}})
-    )
+    clocked.ask(ChangeService(service="web", body=body | {"image": "b", "simulate": {"fails_to_start": True}}))
     clocked.until(lambda: update().get("update", {}).get("state") == "rollback_completed")
     assert update()["spec"]["image"] == "a"
     clocked.ask(ChangeService(service="web", body=body | {"image": "c"}))

@@ -1,6 +1,5 @@
 """Random, overlapping faults and commands for a stack with copies."""
 
-
 import pytest
 from campaign_slices import slice_of
 from copies_story import tell_story

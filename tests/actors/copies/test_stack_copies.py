@@ -41,9 +41,7 @@ def test_rounds_add_no_log_entries_and_no_snapshots():
         shop.sim.wait(60)
 
         assert shop.state.applied_index == index
-        assert [
-            len(shop.engine(node).pools.open("shop").snapshots) for node in (shop.source, *shop.targets)
-        ] == [2, 2]
+        assert [len(shop.engine(node).pools.open("shop").snapshots) for node in (shop.source, *shop.targets)] == [2, 2]
 
 
 def test_an_idle_stack_takes_few_snapshots_and_its_takeover_names_the_last_round(monkeypatch):

@@ -49,8 +49,6 @@ def test_a_cluster_that_is_starting_answers_once_all_nodes_are_accessible():
 def test_a_front_door_without_an_orchestrator_starts_a_host():
     nodes = (NodeSpec(name="only", host="localhost", port=None, capacity=3),)
     with Virtual(seed=1, raise_crashes=True) as system:
-        system.spawn(
-            Cluster, cluster_actor("0"), Home(ClusterSpec(cluster="0", nodes=nodes)), ClusterSettings()
-        )
+        system.spawn(Cluster, cluster_actor("0"), Home(ClusterSpec(cluster="0", nodes=nodes)), ClusterSettings())
         system.run(2)
         assert system.ask(cluster_actor("0"), DescribeCluster())["leader"] == "only"

@@ -30,9 +30,7 @@ def submit(yard: Yard, *wanted: Any) -> None:
     """Commands from the outside to the leader, all at once: they are one proposal, and applied in one go."""
     leader = node_actor("0", yard.leader())
     for command in wanted:
-        message = Submit(
-            session="", sequence=1, acknowledged=0, command=commands.encode(command), reply_to="nobody"
-        )
+        message = Submit(session="", sequence=1, acknowledged=0, command=commands.encode(command), reply_to="nobody")
         yard.system.send(leader, message)
 
 

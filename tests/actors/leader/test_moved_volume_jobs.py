@@ -59,6 +59,4 @@ def test_a_problem_of_an_engine_ends_the_move() -> None:
     moves = moves_of(moving(("", "b")))
     full = VolumeJobStatus(id=4, volume="files", round=1, has_ended=True, problem="n1: the disk is full")
     report_job(moves, full)
-    assert moves.due_commands() == [
-        c.EndVolumeMove(volume="files", id=4, problem="n1: the disk is full")
-    ]
+    assert moves.due_commands() == [c.EndVolumeMove(volume="files", id=4, problem="n1: the disk is full")]

@@ -162,9 +162,7 @@ def test_a_host_with_the_last_node_of_a_cluster_is_not_removed() -> None:
     with ClusterHosts() as hosts:
         hosts.until(lambda: len(hosts.voters("a")) == 3)
         create(hosts, "c", NODE)
-        with pytest.raises(
-            Conflict, match="without host 0000000c, there would be no majority of cluster extra"
-        ):
+        with pytest.raises(Conflict, match="without host 0000000c, there would be no majority of cluster extra"):
             hosts.ask("a", RemoveHost(host=identity("c")))
 
 

@@ -179,9 +179,11 @@ def test_messages_of_a_nested_cluster_have_the_delay_of_the_parents_link_and_are
     nest.ask(SetLinkPolicyRequest(source=hosts[one], target=hosts[other], policy=LinkPolicy(delay_s=0.05)))
     at = []
     nest.system.trace(
-        lambda seen: at.append(seen.t_ns)
-        if seen.to == node_actor(INNER, other) and seen.sender == link_actor("0", hosts[one], hosts[other])
-        else None
+        lambda seen: (
+            at.append(seen.t_ns)
+            if seen.to == node_actor(INNER, other) and seen.sender == link_actor("0", hosts[one], hosts[other])
+            else None
+        )
     )
     nest.run(1.0)
     assert at and nest.link(hosts[one], hosts[other]).delivered >= before + len(at)

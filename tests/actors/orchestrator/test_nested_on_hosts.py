@@ -124,9 +124,7 @@ def test_faults_of_the_parents_links_affect_the_nested_cluster() -> None:
         below, _, _ = front(hosts, "a").leader.partition(".")
         address = hosts.system("a").peek("cluster/0")._directory.nodes[below].address
         hosts.ask("a", SetConnections(matrix={address: {"*": 0}}))
-        name = next(
-            name for name, node in zip("abc", ("node_0", "node_1", "node_2"), strict=True) if node != below
-        )
+        name = next(name for name, node in zip("abc", ("node_0", "node_1", "node_2"), strict=True) if node != below)
         hosts.until(lambda: not str(front(hosts, name).leader).startswith(f"{below}."))
         deploy(hosts, name, "web")
 
@@ -254,13 +252,9 @@ def test_nothing_acknowledged_is_lost_while_hosts_are_killed_and_nodes_replaced(
             asked = chance.choice(running(hosts))
             promise = None
             if front(hosts, asked) is not None:
-                promise = hosts.later(
-                    asked, ChangeService(service=f"web-{number}", body={"replicas": 1}), INNER
-                )
+                promise = hosts.later(asked, ChangeService(service=f"web-{number}", body={"replicas": 1}), INNER)
             if chance.random() < 0.5:
-                hosts.later(
-                    asked, ChangeService(service="inner", body={"force_update": number}, is_patch=True)
-                )
+                hosts.later(asked, ChangeService(service="inner", body={"force_update": number}, is_patch=True))
             hosts.run(chance.choice([0.01, 0.3, 1.0, 3.0]))
             hosts.start(down)
             hosts.run(chance.choice([0.01, 0.3, 1.0]))

@@ -214,8 +214,11 @@ def test_every_key_of_a_compose_file_becomes_its_field_of_the_spec(service, fiel
         ({"secrets": ["unknown"]}, "secrets[0]", "declare it"),
         ({"network_mode": "service:vnp"}, "network_mode", "did you mean vpn?"),
         ({"network_mode": "container:vpn"}, "network_mode", "network"),
-        ({"volumes": ["/a:/a:ro", {"type": "bind", "source": "/b", "target": "/b", "bind": {"propagation": "up"}}]},
-         "volumes[1].bind.propagation", "rslave"),
+        (
+            {"volumes": ["/a:/a:ro", {"type": "bind", "source": "/b", "target": "/b", "bind": {"propagation": "up"}}]},
+            "volumes[1].bind.propagation",
+            "rslave",
+        ),
         ({"ipc": "service:vnp"}, "ipc", "did you mean vpn?"),
         ({"pid": "container:"}, "pid", "container:NAME"),
         ({"pre_stop": [{"user": "a"}]}, "pre_stop[0].command", "write command"),

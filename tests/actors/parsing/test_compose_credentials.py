@@ -28,7 +28,7 @@ def shown(text):
             "    environment:\n      DB_PASSWORD: ${PW:-geheim}\n",
             '    environment:\n      DB_PASSWORD: "<hidden>"\n',
         ),
-        ("    command: run --token geheim --to \"a\"\n", '    command: "run --token <hidden> --to \\"a\\""\n'),
+        ('    command: run --token geheim --to "a"\n', '    command: "run --token <hidden> --to \\"a\\""\n'),
         (
             "  debug:\n    image: a\n    profiles: [debug]\n    command: [a, --token, geheim]\n",
             '  debug:\n    image: a\n    profiles: [debug]\n    command: [a, --token, "<hidden>"]\n',

@@ -9,7 +9,7 @@ import pytest
 from raftyard.actors.parsing.yaml_document import Document, scalars_of
 
 VALUE = {
-    "description": "Shop \N{SHOPPING TROLLEY} é \x7f \x85 \u2028 \\ud83d \" / \t [{",
+    "description": 'Shop \N{SHOPPING TROLLEY} é \x7f \x85 \u2028 \\ud83d " / \t [{',
     "k" * 2_000: [1, -2.5, 1e22, 0, True, None, "true", "1", [], {}],
     "<<": {"a": {"b": ""}},
 }

@@ -26,16 +26,19 @@ OUTPUTS = {
     "shop.models.DoesNotExist": f"{PYTHON_STACK}@\n{GUNICORN}",
     "ImportError: no shop": f"{PYTHON_STACK}@\n{PYTHON_STACK}gunicorn.errors.HaltServer: <HaltServer 'x' 3>\n",
     "Error: Cannot find module 'express'": "node:internal/modules/cjs/loader:1210\n  throw err;\n  ^\n\n@\n"
-    "Require stack:\n- /[eval]\n" + "    at Module._load (node:internal/modules/cjs/loader:1038:27)\n" * 10
+    "Require stack:\n- /[eval]\n"
+    + "    at Module._load (node:internal/modules/cjs/loader:1038:27)\n" * 10
     + "  code: 'MODULE_NOT_FOUND',\n  requireStack: [ '/[eval]' ]\n}\n\nNode.js v20.20.2\n"
     + "npm error code 1\nnpm error command failed\n",
     "panic: assignment to entry in nil map": "@\n\ngoroutine 1 [running]:\n"
-    + "main.load({0x4b2, 0x3})\n\t/src/main.go:8 +0x2e\n" * 40 + "exit status 2\n",
+    + "main.load({0x4b2, 0x3})\n\t/src/main.go:8 +0x2e\n" * 40
+    + "exit status 2\n",
     "2027/01/31 12:00:00 cannot open shop.db": "@\nclosing\ndone\nflushing\nbye\n",
     "Caused by: java.net.ConnectException: Connection refused": 'Exception in thread "main" '
     f"java.lang.IllegalStateException: no pool\n{JAVA_STACK}@\n{JAVA_STACK}\t... 12 more\n",
     "PHP Fatal error:  Uncaught PDOException: could not find driver in /app/db.php:3": "@\nStack trace:\n"
-    + "#0 /app/index.php(9): connect()\n" * 40 + "#41 {main}\n  thrown in /app/db.php on line 3\n",
+    + "#0 /app/index.php(9): connect()\n" * 40
+    + "#41 {main}\n  thrown in /app/db.php on line 3\n",
 }
 
 

@@ -17,8 +17,7 @@ def blocked(*hosts: str) -> str:
 def reasons(**why: str | None) -> list[str]:
     """None: the host has no replica."""
     engines: list[EngineHealth] = [
-        WELL | {"host": host, "networks": {} if reason is None else {"shop": reason}}
-        for host, reason in why.items()
+        WELL | {"host": host, "networks": {} if reason is None else {"shop": reason}} for host, reason in why.items()
     ]
     return [one["reason"] for one in engine_problems(engines)]
 
@@ -54,6 +53,4 @@ def test_several_engines_of_one_host_have_networks_of_their_own() -> None:
         for reason in ("", "only one engine of a machine can be connected to others")
     ]
     [found] = engine_problems(engines)
-    assert found["sentence"] == (
-        "Replicas in the network shop on different container engines cannot reach each other."
-    )
+    assert found["sentence"] == ("Replicas in the network shop on different container engines cannot reach each other.")

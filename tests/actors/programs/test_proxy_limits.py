@@ -48,9 +48,7 @@ def yard() -> Iterator[Yard]:
 
 
 @pytest.mark.slow
-def test_clients_beyond_the_limit_wait_until_others_have_left(
-    yard: Yard, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_clients_beyond_the_limit_wait_until_others_have_left(yard: Yard, capsys: pytest.CaptureFixture[str]) -> None:
     first, second = client(yard.number), client(yard.number)
     yard.turn_until_a_client_is_served()
     first.sendall(b"first")

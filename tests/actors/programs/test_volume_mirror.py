@@ -28,9 +28,7 @@ class Pair:
         for made in (self.original, self.copy):
             made.mkdir()
         self._sent = BytesIO()
-        self._sender = Sender(
-            str(self.original), self._sent.write, lambda: time.time_ns() + later_s * 1_000_000_000
-        )
+        self._sender = Sender(str(self.original), self._sent.write, lambda: time.time_ns() + later_s * 1_000_000_000)
         self._receiver = Receiver(str(self.copy), self._sent.read)
 
     def round(self) -> int:
@@ -168,7 +166,6 @@ def test_what_takes_the_name_of_something_else_replaces_it(pair: Pair, change: C
     pair.round()
     change(at)
     pair.round()
-
 
 
 @pytest.mark.slow

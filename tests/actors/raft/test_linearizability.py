@@ -163,19 +163,26 @@ def test_a_long_history_of_many_clients_is_checked_fast() -> None:
     for time in range(3_000):
         kind = draw.choice(("get", "put"))
         operation = Operation(
-            client=f"c{time % 10}", key="k", kind=kind, argument=f"v{time}" if kind == "put" else None,
-            start=time - draw.random() * 5, end=time + draw.random() * 5,
-        )  # fmt: skip
+            client=f"c{time % 10}",
+            key="k",
+            kind=kind,
+            argument=f"v{time}" if kind == "put" else None,
+            start=time - draw.random() * 5,
+            end=time + draw.random() * 5,
+        )
         state, answer = register(state, operation)
         history.append(
             Operation(
-                client=operation.client, key="k", kind=kind, argument=operation.argument, result=answer,
-                start=operation.start, end=operation.end,
+                client=operation.client,
+                key="k",
+                kind=kind,
+                argument=operation.argument,
+                result=answer,
+                start=operation.start,
+                end=operation.end,
             )
-        )  # fmt: skip
-    history += [
-        Operation(client=f"u{n}", key="k", kind="put", argument=f"u{n}", start=n * 100.0) for n in range(20)
-    ]
+        )
+    history += [Operation(client=f"u{n}", key="k", kind="put", argument=f"u{n}", start=n * 100.0) for n in range(20)]
     check(history)
 
 

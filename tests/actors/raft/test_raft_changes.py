@@ -126,9 +126,7 @@ class Oracle:
         return "", outgoing
 
     def told(self, outgoing: set[str]) -> str:
-        return told(
-            Membership(voters=tuple(self.voters), outgoing=tuple(outgoing), learners=tuple(self.learners))
-        )
+        return told(Membership(voters=tuple(self.voters), outgoing=tuple(outgoing), learners=tuple(self.learners)))
 
 
 EVENTS = {

@@ -67,16 +67,48 @@ def test_the_same_seed_gives_the_same_history() -> None:
 def test_the_chaos_reaches_what_it_is_meant_to_reach() -> None:
     """Each kind of fault and of work has its effect, often: else the seeds prove nothing."""
     least = {
-        "leaders": 200, "overwritten": 100, "memberships": 60, "joint": 30, "learners": 30, "transferred": 10,
-        "reads": 100, "reads with leases": 100, "snubbed": 20, "snapshots installed": 30, "failed writes": 20,
-        "leaders lost by pauses": 1, "doubled": 30, "lost": 20, "out of order": 20, "drifting": 20, "saved at once": 6,
+        "leaders": 200,
+        "overwritten": 100,
+        "memberships": 60,
+        "joint": 30,
+        "learners": 30,
+        "transferred": 10,
+        "reads": 100,
+        "reads with leases": 100,
+        "snubbed": 20,
+        "snapshots installed": 30,
+        "failed writes": 20,
+        "leaders lost by pauses": 1,
+        "doubled": 30,
+        "lost": 20,
+        "out of order": 20,
+        "drifting": 20,
+        "saved at once": 6,
         "returned": 20,
-    }  # fmt: skip
+    }
     acts = (
-        "cut", "isolate", "split", "shape", "heal", "crash", "crash_all", "restart", "pause", "resume", "spike",
-        "break_disk", "stall_disk", "change", "change_apart", "transfer", "snapshot", "strand", "betray",
-        "leave_behind", "come_back_empty",
-    )  # fmt: skip
+        "cut",
+        "isolate",
+        "split",
+        "shape",
+        "heal",
+        "crash",
+        "crash_all",
+        "restart",
+        "pause",
+        "resume",
+        "spike",
+        "break_disk",
+        "stall_disk",
+        "change",
+        "change_apart",
+        "transfer",
+        "snapshot",
+        "strand",
+        "betray",
+        "leave_behind",
+        "come_back_empty",
+    )
     seen = dict.fromkeys((*least, *acts), 0)
     for seed in range(20, 100):
         chaos = Chaos(seed)

@@ -65,11 +65,7 @@ def one_bad_sync(whose: Callable[[DiskYard], str]) -> str:
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_p23_a_node_whose_sync_failed_once_ends_this_life_and_reads_what_is_left(role: str) -> None:
     one_bad_sync(
-        lambda yard: (
-            yard.leader()
-            if role == "leader"
-            else next(name for name in yard.names() if name != yard.leader())
-        )
+        lambda yard: yard.leader() if role == "leader" else next(name for name in yard.names() if name != yard.leader())
     )
 
 

@@ -15,9 +15,7 @@ BEATING = Limits(timeouts=2, crashes=1, doubles=0, proposals=1, heartbeats=1)
 MANY = Limits(timeouts=3, crashes=2, doubles=1, proposals=2, heartbeats=1)
 
 
-def explore(
-    exploration: Exploration, depth: int, most_states: int = 10**9, after_election: bool = False
-) -> None:
+def explore(exploration: Exploration, depth: int, most_states: int = 10**9, after_election: bool = False) -> None:
     done = exploration.run(depth, most_states, exploration.elected() if after_election else None)
     print(f"depth {done} of {depth}: {exploration.states} states, {exploration.steps} steps")
     assert exploration.leaders_seen and exploration.commits_seen, "it never came to anything"

@@ -80,9 +80,7 @@ def test_the_next_leader_ends_a_change_that_the_last_one_began(seed: int) -> Non
     simulation.step(leader, ChangeMembership(voters=NEW, learners=OLD))
     joint = simulation.core(leader).membership.index
     others = [name for name in simulation.names if name != leader]
-    have = simulation.run_until(
-        lambda: all(simulation.core(name).last_index >= joint for name in others), 500
-    )
+    have = simulation.run_until(lambda: all(simulation.core(name).last_index >= joint for name in others), 500)
     assert have
     simulation.crash(leader)
     simulation.run(5_000)

@@ -139,14 +139,17 @@ def test_leases_need_check_quorum() -> None:
 
 
 @pytest.mark.parametrize(("lease_reads", "votes"), [(True, False), (False, True)])
-def test_a_member_that_has_just_started_votes_for_nobody_while_a_lease_may_hold(
-    lease_reads: bool, votes: bool
-) -> None:
+def test_a_member_that_has_just_started_votes_for_nobody_while_a_lease_may_hold(lease_reads: bool, votes: bool) -> None:
     """It may have answered a leader before it stopped, and does not remember. Without leases it need not wait."""
     raft = Raft(
-        member="a", cluster="c", incarnation=2, config=RaftConfig(lease_reads=lease_reads), random=random.Random(1),
-        restored=Restored.bootstrap(("a", "b", "c")), now_ns=0,
-    )  # fmt: skip
+        member="a",
+        cluster="c",
+        incarnation=2,
+        config=RaftConfig(lease_reads=lease_reads),
+        random=random.Random(1),
+        restored=Restored.bootstrap(("a", "b", "c")),
+        now_ns=0,
+    )
     request = VoteRequest(cluster="c", sender="b", to="a", term=5, incarnation=1, last_index=0, last_term=0)
     raft.step(1, request)
     assert (raft.voted_for == "b") is votes
@@ -189,14 +192,17 @@ def test_a_voter_that_learned_a_newer_term_by_the_way_keeps_the_older_leaders_le
 ) -> None:
     """A late answer raises its term: the candidate's request is then of its own term, and no less too early."""
     raft = Raft(
-        member="a", cluster="c", incarnation=1, config=RaftConfig(lease_reads=bool(lease_reads)),
-        random=random.Random(1), restored=Restored.bootstrap(("a", "b", "c")), now_ns=0,
-    )  # fmt: skip
+        member="a",
+        cluster="c",
+        incarnation=1,
+        config=RaftConfig(lease_reads=bool(lease_reads)),
+        random=random.Random(1),
+        restored=Restored.bootstrap(("a", "b", "c")),
+        now_ns=0,
+    )
     head = {"cluster": "c", "to": "a", "incarnation": 1}
     heard_ns = 500_000_000
-    heartbeat = Append(
-        **head, sender="b", term=1, prev_index=0, prev_term=0, terms=(), payloads=(), commit=0, round=1
-    )
+    heartbeat = Append(**head, sender="b", term=1, prev_index=0, prev_term=0, terms=(), payloads=(), commit=0, round=1)
     answer = {"granted": False, **({"round": 0} if late is PreVoteReply else {})}
     request = VoteRequest(**head, sender="c", term=2, last_index=0, last_term=0, transfer=bool(transfer))
     raft.step(heard_ns, heartbeat)

@@ -39,9 +39,7 @@ def test_messages_cannot_be_changed(kind: type[Message]) -> None:
         example(kind).term = 1
 
 
-@pytest.mark.parametrize(
-    ("payload", "ours"), [(b"", False), (b"\x00", False), (b"\x00x", False), (b"\x01", True)]
-)
+@pytest.mark.parametrize(("payload", "ours"), [(b"", False), (b"\x00", False), (b"\x00x", False), (b"\x01", True)])
 def test_an_application_entry_is_told_from_the_cores_own(payload: bytes, ours: bool) -> None:
     assert is_application(payload) is ours
 
@@ -62,9 +60,7 @@ def test_an_invalid_membership_entry_is_refused_with_its_index(payload: bytes) -
         ("xyz", True, False),
     ],
 )
-def test_two_voter_sets_decide_together_only_by_a_majority_of_each(
-    who: str, joint: bool, decides: bool
-) -> None:
+def test_two_voter_sets_decide_together_only_by_a_majority_of_each(who: str, joint: bool, decides: bool) -> None:
     membership = Membership(voters=("a", "b", "c"), outgoing=("x", "y", "z") if joint else ())
     assert membership.is_quorum(tuple(who)) is decides
 

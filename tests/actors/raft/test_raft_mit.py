@@ -174,9 +174,7 @@ def test_five_concurrent_commands_are_all_committed() -> None:
     for number in range(5):
         simulation.propose(leader, b"%d" % number)
     simulation.run(200)
-    assert all(
-        sorted(simulation.applied(name)) == [b"0", b"1", b"2", b"3", b"4"] for name in simulation.names
-    )
+    assert all(sorted(simulation.applied(name)) == [b"0", b"1", b"2", b"3", b"4"] for name in simulation.names)
 
 
 def test_uncommitted_entries_of_an_isolated_leader_are_replaced_when_it_rejoins() -> None:

@@ -41,9 +41,13 @@ def piece(index: int, offset: int) -> dict[str, Any]:
     """Two bytes of one of two snapshots that are equally long."""
     data = SNAPSHOTS[index]
     return {
-        "index": index, "snapshot_term": 1, "membership": MEMBERSHIP, "total": len(data), "offset": offset,
+        "index": index,
+        "snapshot_term": 1,
+        "membership": MEMBERSHIP,
+        "total": len(data),
+        "offset": offset,
         "data": data[offset : offset + 2],
-    }  # fmt: skip
+    }
 
 
 @pytest.mark.parametrize("restarts_after", [None, 0, 1, 2, 3, 4, 5])
@@ -102,11 +106,7 @@ def test_p32_a_command_that_is_retried_at_another_leader_is_applied_once() -> No
     for name in simulation.names:
         machine = Dictionary()
         sessions = Sessions(machine)
-        heard = [
-            sessions.apply(index, entry)
-            for index, entry in simulation.members[name].applied
-            if entry == payload
-        ]
+        heard = [sessions.apply(index, entry) for index, entry in simulation.members[name].applied if entry == payload]
         assert machine.texts == {"k": "x"}, name
         assert heard == [Applied(session="client", sequence=1, duplicate=number > 0) for number in range(3)]
 
@@ -231,9 +231,15 @@ def test_a_member_elected_within_a_step_returns_the_deadline_of_a_leader() -> No
     """It may be elected within the step, and commit: then it owes heartbeats and news, long before an election."""
     config = RaftConfig()
     only = Raft(
-        member="a", cluster="c", incarnation=1, config=config, random=Random(1),
-        restored=Restored.bootstrap(("a",), ("d",)), now_ns=0, saves_at_once=True,
-    )  # fmt: skip
+        member="a",
+        cluster="c",
+        incarnation=1,
+        config=config,
+        random=Random(1),
+        restored=Restored.bootstrap(("a",), ("d",)),
+        now_ns=0,
+        saves_at_once=True,
+    )
     ready = only.step(0, DeadlineReached())
     assert only.is_leader and ready.deadline_ns == only.deadline_ns == config.commit_notice_ms * MS
     only.step(50 * MS, DeadlineReached())

@@ -426,9 +426,14 @@ def test_payloads_that_look_like_internal_entries_are_refused(payloads: tuple[by
 
 def test_a_member_that_waits_to_be_added_never_campaigns() -> None:
     core = Raft(
-        member="z", cluster="c", incarnation=1, config=RaftConfig(), random=random.Random(0),
-        restored=Restored.bootstrap(), now_ns=0,
-    )  # fmt: skip
+        member="z",
+        cluster="c",
+        incarnation=1,
+        config=RaftConfig(),
+        random=random.Random(0),
+        restored=Restored.bootstrap(),
+        now_ns=0,
+    )
     assert (core.role, core.deadline_ns) == (Role.LEARNER, NEVER_NS)
     assert core.step(10**12, DeadlineReached()).send == ()
 

@@ -13,8 +13,10 @@ def return_among_former_members() -> RaftSimulation:
     simulation = RaftSimulation(voters=5, spare=2, config=RaftConfig(keep_entries=0))
     leader = simulation.elect()
     former, returning, staying = (
-        (others := [name for name in simulation.names[:5] if name != leader])[:2], others[2], others[3]
-    )  # fmt: skip
+        (others := [name for name in simulation.names[:5] if name != leader])[:2],
+        others[2],
+        others[3],
+    )
     simulation.agree(b"early", simulation.names[:5])
     simulation.snapshot(leader)
     simulation.run(100)

@@ -71,9 +71,7 @@ def test_a_follower_that_lacks_a_little_needs_no_snapshot() -> None:
 @pytest.mark.parametrize(
     ("entries", "size", "kept"), [(9, 10_000, 9), (9, 50, 5), (9, 59, 5), (9, 9, 0), (0, 50, 0), (99, 10_000, 20)]
 )
-def test_entries_kept_before_a_snapshot_are_limited_in_number_and_bytes(
-    entries: int, size: int, kept: int
-) -> None:
+def test_entries_kept_before_a_snapshot_are_limited_in_number_and_bytes(entries: int, size: int, kept: int) -> None:
     """Few entries may be much, and many of them little."""
     member = Alone(keep_entries=entries, keep_bytes=size)
     member.serve()
@@ -165,9 +163,7 @@ def test_a_restarted_member_begins_with_its_snapshot() -> None:
     assert simulation.core("n0").commit_index == held > 0
     assert simulation.core("n0").first_index == held + 1 - 5
     simulation.agree(b"after", on=ALL)
-    assert len(simulation.members["n0"].applied) == len(
-        {index for index, _ in simulation.members["n0"].applied}
-    )
+    assert len(simulation.members["n0"].applied) == len({index for index, _ in simulation.members["n0"].applied})
 
 
 def test_the_membership_survives_two_snapshots_and_a_restart() -> None:
@@ -200,13 +196,20 @@ class Stream:
 
 def follower(terms: tuple[int, ...], commit: int) -> Raft:
     restored = Restored(membership=ABC, terms=terms, payloads=tuple(b"p" for _ in terms))
-    raft = Raft(
-        member="a", cluster="c", incarnation=1, config=config(), random=Stream(), restored=restored, now_ns=0
-    )
+    raft = Raft(member="a", cluster="c", incarnation=1, config=config(), random=Stream(), restored=restored, now_ns=0)
     append = Append(
-        cluster="c", sender="b", to="a", term=9, incarnation=1, prev_index=len(terms), prev_term=terms[-1],
-        terms=(), payloads=(), commit=commit, round=0,
-    )  # fmt: skip
+        cluster="c",
+        sender="b",
+        to="a",
+        term=9,
+        incarnation=1,
+        prev_index=len(terms),
+        prev_term=terms[-1],
+        terms=(),
+        payloads=(),
+        commit=commit,
+        round=0,
+    )
     ready = raft.step(1, append)
     assert ready.persist is not None
     raft.step(1, ready.persist.done)
@@ -215,9 +218,18 @@ def follower(terms: tuple[int, ...], commit: int) -> Raft:
 
 def piece(index: int, snapshot_term: int, offset: int, data: bytes, total: int = 6) -> InstallSnapshot:
     return InstallSnapshot(
-        cluster="c", sender="b", to="a", term=9, incarnation=1, index=index, snapshot_term=snapshot_term,
-        membership=ABC, total=total, offset=offset, data=data,
-    )  # fmt: skip
+        cluster="c",
+        sender="b",
+        to="a",
+        term=9,
+        incarnation=1,
+        index=index,
+        snapshot_term=snapshot_term,
+        membership=ABC,
+        total=total,
+        offset=offset,
+        data=data,
+    )
 
 
 def test_a_snapshot_of_what_is_committed_already_changes_nothing() -> None:
@@ -253,9 +265,18 @@ def test_a_snapshot_that_the_log_disagrees_with_replaces_it_and_counts_when_it_i
 def appended(sender: str, term: int, after: tuple[int, int], count: int, commit: int = 1) -> Append:
     """`count` entries of that term after an (index, term)."""
     return Append(
-        cluster="c", sender=sender, to="a", term=term, incarnation=1, prev_index=after[0], prev_term=after[1],
-        terms=(term,) * count, payloads=(b"p",) * count, commit=commit, round=0,
-    )  # fmt: skip
+        cluster="c",
+        sender=sender,
+        to="a",
+        term=term,
+        incarnation=1,
+        prev_index=after[0],
+        prev_term=after[1],
+        terms=(term,) * count,
+        payloads=(b"p",) * count,
+        commit=commit,
+        round=0,
+    )
 
 
 def test_acknowledged_entries_remain_durable_until_a_snapshot_has_replaced_them() -> None:

@@ -62,9 +62,7 @@ def prepare(text: str, change: dict[str, Any] | None = None, **known: Any) -> Pr
     return prepare_project("shop", document, Surroundings(**{"hosts": make_hosts(3)} | known))
 
 
-def rehearse(
-    text: str, *names: str, seeds: int = 1, with_advice: bool = False, jobs: int = 1, **known: Any
-) -> Report:
+def rehearse(text: str, *names: str, seeds: int = 1, with_advice: bool = False, jobs: int = 1, **known: Any) -> Report:
     project, change = prepare(text, **known), partial(prepare, text, **known) if with_advice else None
     events = [event for event in list_events(project) if event.name in names or event.kind in names]
     return Rehearsal(project, events, range(seeds), change=change, jobs=jobs).run()
@@ -159,7 +157,8 @@ def test_services_that_share_a_volume_share_its_advice_and_return_whichever_host
     text = "services: {web: {image: nginx, volumes: ['tls:/tls']}, renew: {image: renew, volumes: ['tls:/tls']}}"
     report = rehearse(f"{text}\nvolumes: {{tls: {{}}}}", "lose", with_advice=True)
     assert {(one.service, one.proposal.remedy) for one in report.advice} == {
-        ("shop_web", "backup"), ("shop_renew", "backup")
+        ("shop_web", "backup"),
+        ("shop_renew", "backup"),
     }
     assert report.override["services"] == {} and report.advised is not None
     assert all(down.down_s < 630 for row in report.advised.rows for down in row.downtimes.values())

@@ -52,7 +52,5 @@ def test_only_new_lines_are_told_and_of_many_the_last() -> None:
 
 def test_long_output_is_cut_at_its_beginning() -> None:
     kept = LastOutput()
-    kept.keep(
-        replica(1), [OutputLine(time_ns=1, text="x" * 60_000), OutputLine(time_ns=2, text="y" * 10_000)], 0
-    )
+    kept.keep(replica(1), [OutputLine(time_ns=1, text="x" * 60_000), OutputLine(time_ns=2, text="y" * 10_000)], 0)
     assert read(kept, service="web") == {1: ["y" * 10_000]}

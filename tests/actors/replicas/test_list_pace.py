@@ -6,9 +6,7 @@ from raftyard.actors.replicas.engine.list_pace import ListPace
 from raftyard.actors.units import NS_PER_MS, NS_PER_S
 
 
-@pytest.mark.parametrize(
-    ("replicas", "expected_ms"), [(3, [0, 0, 0, 0, 0, 0, 50, 50, 50]), (1000, [0, 250, 500, 500])]
-)
+@pytest.mark.parametrize(("replicas", "expected_ms"), [(3, [0, 0, 0, 0, 0, 0, 50, 50, 50]), (1000, [0, 250, 500, 500])])
 def test_a_long_rest_only_allows_a_short_burst(replicas, expected_ms):
     pace, now_ns = ListPace(), 3600 * NS_PER_S
     pace.note_length(replicas)

@@ -23,9 +23,7 @@ from raftyard.actors.units import NS_PER_S
 
 REMOVE = VolumeJob(id=7, kind="remove", volume="shop_data")
 RESTORE = VolumeJob(id=9, kind="restore", volume="shop_data", backup=VolumeBackup(volume="data", to="/srv"))
-DB = msgspec.structs.replace(
-    replica(1, volumes=(Mount(type="volume", source="data", target="/data"),)), stack="shop"
-)
+DB = msgspec.structs.replace(replica(1, volumes=(Mount(type="volume", source="data", target="/data"),)), stack="shop")
 
 
 @pytest.fixture
@@ -77,9 +75,7 @@ def test_data_is_not_regarded_as_removed_while_the_engine_does_not_answer(
     assert bench.system.run_until(lambda: "shop_data" not in bench.engine.volumes.named, 20)
 
 
-def test_what_cannot_be_deleted_is_not_regarded_as_removed(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_what_cannot_be_deleted_is_not_regarded_as_removed(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     """It may be half of a database."""
     monkeypatch.setattr(bench.engine.volumes, "remove", lambda _: (step for step in ()))
     tell(bench, REMOVE)
@@ -123,9 +119,7 @@ def test_a_replica_waits_for_a_restore_that_nobody_wants_any_more(
     assert counts[-1] == 0
 
 
-def test_a_restore_whose_job_changes_is_carried_out_once(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_restore_whose_job_changes_is_carried_out_once(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     counts = restore_slowly(bench, monkeypatch)
     tell(bench, msgspec.structs.replace(RESTORE, node="node_7"))
     assert bench.system.run_until(lambda: bench.said().jobs[0].has_ended, 30)
@@ -139,9 +133,7 @@ def test_data_is_not_removed_while_it_is_backed_up(bench: Bench, monkeypatch: py
     assert counts[-1] == 0
 
 
-def test_only_one_volume_at_a_time_is_backed_up_to_a_repository(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_only_one_volume_at_a_time_is_backed_up_to_a_repository(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     bench.engine.volumes.named["shop_files"] = SimulatedVolume()
     backups = [
         msgspec.structs.replace(RESTORE, id=id, kind="backup", volume=volume)

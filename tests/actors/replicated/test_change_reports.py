@@ -100,7 +100,7 @@ def test_the_documented_way_handles_changes_once_though_a_killed_program_gets_th
 
 
 def test_exceptions_of_apply_are_reported_and_those_of_the_callback_are_only_logged(
-    caplog: pytest.LogCaptureFixture
+    caplog: pytest.LogCaptureFixture,
 ) -> None:
     told: list[Any] = []
 

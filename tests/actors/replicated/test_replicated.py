@@ -52,9 +52,7 @@ from raftyard.actors.storage.memory import MemoryStorage
 from raftyard.actors.storage.simulated import DiskFaults
 from raftyard.actors.system import Event
 
-SMALL = RaftConfig(
-    snapshot_entries=5, keep_entries=3, snapshot_chunk_bytes=20, max_snapshot_inflight_bytes=40
-)
+SMALL = RaftConfig(snapshot_entries=5, keep_entries=3, snapshot_chunk_bytes=20, max_snapshot_inflight_bytes=40)
 
 
 class Diary:
@@ -317,9 +315,7 @@ def test_a_loss_of_power_of_all_simulated_disks_loses_nothing() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("clock", [Virtual, Live])
-def test_a_program_that_starts_again_finds_everything_in_its_folder(
-    tmp_path: Path, clock: type[System]
-) -> None:
+def test_a_program_that_starts_again_finds_everything_in_its_folder(tmp_path: Path, clock: type[System]) -> None:
     texts: list[str] = []
     for life in range(3):
         with clock(seed=1) as system, Replicated(system, "diary", Diary, data=tmp_path, raft=SMALL) as group:
@@ -413,9 +409,16 @@ def start_member(
     """A bare member, whose steps and events are noted."""
     Probe(system, "cluster/x")
     system.spawn(
-        Member, "cluster/x/node/a", "x", "a", storage, machine or Bytes(), config, LinkPolicy(),
+        Member,
+        "cluster/x/node/a",
+        "x",
+        "a",
+        storage,
+        machine or Bytes(),
+        config,
+        LinkPolicy(),
         lambda core, event, ready: happened.append(type(event).__name__),
-    )  # fmt: skip
+    )
 
 
 def test_a_snapshot_of_a_newer_term_is_saved_before_the_term_is_and_then_told_to_the_core() -> None:
@@ -429,10 +432,19 @@ def test_a_snapshot_of_a_newer_term_is_saved_before_the_term_is_and_then_told_to
         system.send(
             "cluster/x/node/a",
             InstallSnapshot(
-                cluster="x", sender="b", to="a", term=5, incarnation=1, index=9, snapshot_term=4,
-                membership=membership, total=len(data), offset=0, data=data,
+                cluster="x",
+                sender="b",
+                to="a",
+                term=5,
+                incarnation=1,
+                index=9,
+                snapshot_term=4,
+                membership=membership,
+                total=len(data),
+                offset=0,
+                data=data,
             ),
-        )  # fmt: skip
+        )
         system.run(for_s=0.01)
     assert happened == ["InstallSnapshot", "save snapshot", "save", "SnapshotInstalled"]
     assert storage.hard_state.term == 5
@@ -441,9 +453,7 @@ def test_a_snapshot_of_a_newer_term_is_saved_before_the_term_is_and_then_told_to
 @pytest.mark.slow
 def test_a_member_to_which_a_snapshot_is_slow_does_not_keep_the_log_from_being_cut() -> None:
     """The leader waits, but not for ever: at four times of what makes one due it takes a newer one and begins again."""
-    config = RaftConfig(
-        snapshot_entries=10, keep_entries=3, snapshot_chunk_bytes=10, max_snapshot_inflight_bytes=10
-    )
+    config = RaftConfig(snapshot_entries=10, keep_entries=3, snapshot_chunk_bytes=10, max_snapshot_inflight_bytes=10)
     link = LinkPolicy(delay_s=0.05)
     with Virtual(seed=10) as system, Replicated(system, "diary", Diary, raft=config, link=link) as group:
         leader, away = settle(system, group), follower(group)
@@ -486,10 +496,19 @@ def test_entries_that_cannot_be_saved_are_neither_acknowledged_nor_applied(voter
         system.send(
             "cluster/x/node/a",
             Append(
-                cluster="x", sender="b", to="a", term=1, incarnation=1, prev_index=0, prev_term=0, terms=(1,),
-                payloads=(b"x",), commit=1, round=0,
+                cluster="x",
+                sender="b",
+                to="a",
+                term=1,
+                incarnation=1,
+                prev_index=0,
+                prev_term=0,
+                terms=(1,),
+                payloads=(b"x",),
+                commit=1,
+                round=0,
             ),
-        )  # fmt: skip
+        )
         system.run(for_s=2)
         said = {type(message) for message in peer.received}
     assert "Append" in happened and "save" not in happened
@@ -527,7 +546,6 @@ def test_a_member_whose_mailbox_is_full_goes_on_applying_and_answering(monkeypat
         assert system.dead_letters["mailbox-full"]
         assert member.applied == member.raft.commit_index > 2 * APPLY_SLICE
         assert answers == [None] * 10
-
 
 
 class Slow(Noting):
@@ -630,15 +648,11 @@ def test_a_learner_takes_no_snapshot_before_it_knows_who_votes() -> None:
     added = encode_membership(Membership(voters=("b", "c"), learners=("a",)))
     with Virtual(seed=16, raise_crashes=True) as system:
         start_member(system, storage, happened, config=RaftConfig(snapshot_entries=10, keep_entries=2))
-        early = Append(
-            **said, prev_index=0, prev_term=0, terms=(1,) * 19, payloads=(b"\x94x",) * 19, commit=19
-        )
+        early = Append(**said, prev_index=0, prev_term=0, terms=(1,) * 19, payloads=(b"\x94x",) * 19, commit=19)
         system.send("cluster/x/node/a", early)
         system.run(for_s=0.1)
         assert actor_of(system, "cluster/x/node/a").applied == 19 and "save snapshot" not in happened
-        late = Append(
-            **said, prev_index=19, prev_term=1, terms=(1,), payloads=(added,), commit=20, memberships=(20,)
-        )
+        late = Append(**said, prev_index=19, prev_term=1, terms=(1,), payloads=(added,), commit=20, memberships=(20,))
         system.send("cluster/x/node/a", late)
         system.run(for_s=0.1)
     snapshot = storage.load().snapshot

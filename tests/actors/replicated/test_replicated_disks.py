@@ -357,9 +357,18 @@ def test_a_member_that_hears_of_other_committed_entries_stops_and_can_be_replace
         bad = follower(group)
         sender = next(name for name in group.members if name not in (bad, group.leader()))
         wrong = Append(
-            cluster="diary", sender=sender, to=bad, term=99, incarnation=1, prev_index=2, prev_term=50, terms=(),
-            payloads=(), commit=2, round=0,
-        )  # fmt: skip
+            cluster="diary",
+            sender=sender,
+            to=bad,
+            term=99,
+            incarnation=1,
+            prev_index=2,
+            prev_term=50,
+            terms=(),
+            payloads=(),
+            commit=2,
+            round=0,
+        )
         system.send(node_actor("diary", bad), wrong)
         run_until(system, lambda: bool(group.failed()))
         why = group.failed()[bad]

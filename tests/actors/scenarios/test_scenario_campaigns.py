@@ -27,9 +27,7 @@ pytestmark = pytest.mark.release("long-tests")
 
 # Who leads is chance, so it is node_0 on one seed of five.
 SHORT = "scenario: short\nversion: 1\nsteps:\n  - wait: 1s\n"
-CHANCE = (
-    "scenario: luck\nversion: 1\nsteps:\n  - eventually: leader is not None\n  - expect: leader != 'node_0'\n"
-)
+CHANCE = "scenario: luck\nversion: 1\nsteps:\n  - eventually: leader is not None\n  - expect: leader != 'node_0'\n"
 
 
 class Here:

@@ -1,5 +1,4 @@
-"""Broken paths, connectors, resolvers and firewalls of simulated hosts are named, and visitors are routed around them.
-"""
+"""Broken paths, connectors, resolvers and firewalls of simulated hosts are named, and visitors are routed around them."""
 
 from __future__ import annotations
 

@@ -37,15 +37,9 @@ def test_recording_messages_changes_no_event(outcome: Outcome):
 @pytest.mark.slow
 def test_messages_arrive_after_they_were_sent_and_not_through_what_is_cut(outcome: Outcome):
     assert all(sent.sent_ns <= sent.received_ns for sent in outcome.messages)
-    cuts = [
-        (span.of, span.begin_ns, span.end_ns) for span in lanes_of(outcome.events).spans if span.what == "cut"
-    ]
+    cuts = [(span.of, span.begin_ns, span.end_ns) for span in lanes_of(outcome.events).spans if span.what == "cut"]
     for of, begin_ns, end_ns in cuts:
-        through = [
-            m
-            for m in outcome.messages
-            if f"{m.source}->{m.target}" == of and begin_ns < m.received_ns < end_ns
-        ]
+        through = [m for m in outcome.messages if f"{m.source}->{m.target}" == of and begin_ns < m.received_ns < end_ns]
         assert not through
 
 
@@ -114,9 +108,7 @@ def test_junit_counts_failures_and_keeps_the_seed_and_the_story_of_each():
     suite = ElementTree.fromstring(junit_xml([play(read_scenario(ISOLATION)), failed]))[0]
     assert (suite.get("tests"), suite.get("failures")) == ("2", "1")
     first, second = suite.findall("testcase")
-    assert (
-        first.find("failure") is None and first.find("properties/property[@name='seed']").get("value") == "42"
-    )
+    assert first.find("failure") is None and first.find("properties/property[@name='seed']").get("value") == "42"
     assert "replay    raftyard scenario run test.yaml --seed 1" in second.find("failure").text
 
 

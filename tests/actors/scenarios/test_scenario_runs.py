@@ -94,9 +94,7 @@ def test_the_end_of_one_fault_leaves_an_overlapping_one_in_force():
     )
     assert outcome.passed, told(outcome)
     restored = [
-        e
-        for e in outcome.events
-        if e.kind == "link-restored" and e.data == {"source": "node_0", "target": "node_1"}
+        e for e in outcome.events if e.kind == "link-restored" and e.data == {"source": "node_0", "target": "node_1"}
     ]
     assert [event.t_ns / 1e9 for event in restored] == [5.0]
 
@@ -169,10 +167,18 @@ def test_a_condition_that_cannot_be_told_fails_with_the_reason(condition: str):
 
 def test_the_nodes_use_the_raft_settings_of_the_file_and_defaults_for_all_others():
     said = {
-        "heartbeat": "50ms", "election_min": "300ms", "election_max": "700ms", "pre_vote": False, "check_quorum": True,
-        "lease_reads": True, "storage_patience": "2s", "snapshot_entries": 7, "snapshot_bytes": 8, "keep_entries": 3,
+        "heartbeat": "50ms",
+        "election_min": "300ms",
+        "election_max": "700ms",
+        "pre_vote": False,
+        "check_quorum": True,
+        "lease_reads": True,
+        "storage_patience": "2s",
+        "snapshot_entries": 7,
+        "snapshot_bytes": 8,
+        "keep_entries": 3,
         "keep_bytes": 4,
-    }  # fmt: skip
+    }
     assert set(said) == set(RaftShape.__struct_fields__)
     with Simulation(nodes=1, cluster=read_scenario(as_file({"cluster": {"raft": said}})).cluster) as sim:
         has = sim.orchestrator_settings.raft

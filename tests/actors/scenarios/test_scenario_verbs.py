@@ -37,9 +37,7 @@ def sim() -> Iterator[Simulation]:
 
 @pytest.fixture
 def disks() -> Iterator[Simulation]:
-    with Simulation(
-        seed=1, always=(*ALWAYS, "durable-stays-durable"), cluster=ClusterShape(disks=DiskShape())
-    ) as made:
+    with Simulation(seed=1, always=(*ALWAYS, "durable-stays-durable"), cluster=ClusterShape(disks=DiskShape())) as made:
         made.eventually("leader is not None")
         made.wait("1s")
         yield made
@@ -383,9 +381,7 @@ def test_a_write_that_nobody_confirms_is_noted_as_unknown(sim: Simulation):
     sim.settle()
 
 
-@pytest.mark.parametrize(
-    ("values", "why"), [({"web": -3}, "-3 is too small"), ({"w w": 3}, "cannot be used in a URL")]
-)
+@pytest.mark.parametrize(("values", "why"), [({"web": -3}, "-3 is too small"), ({"w w": 3}, "cannot be used in a URL")])
 def test_a_write_that_is_refused_fails_its_step_at_once(sim: Simulation, values: dict[str, int], why: str):
     before = sim.now
     with pytest.raises(StepFailed, match=f"write: .*{why}"):
@@ -776,9 +772,7 @@ def test_expectations_say_what_is_otherwise(sim: Simulation):
 
 
 def test_groups_are_as_large_as_they_say(sim: Simulation):
-    sizes = {
-        word: len(sim.nodes_of(word)) for word in ("leader", "follower", "one", "minority", "majority", "all")
-    }
+    sizes = {word: len(sim.nodes_of(word)) for word in ("leader", "follower", "one", "minority", "majority", "all")}
     assert sizes == {"leader": 1, "follower": 1, "one": 1, "minority": 2, "majority": 3, "all": 5}
     assert sim.nodes_of("leader") != sim.nodes_of("follower")
     assert 1 <= len(sim.nodes_of("random")) <= 5

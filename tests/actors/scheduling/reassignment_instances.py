@@ -55,19 +55,13 @@ def instance(seed: int, *, machines: int = 4, processes: int = 8, tight: bool = 
             Service(
                 rng.randrange(len(locations[s]) + 1),
                 tuple(
-                    on
-                    for on in range(services)
-                    if on != s and near[s] <= near[on] and rng.random() < 1.5 / services
+                    on for on in range(services) if on != s and near[s] <= near[on] and rng.random() < 1.5 / services
                 ),
             )
             for s in range(services)
         ),
-        processes=tuple(
-            Process(s, need, rng.randrange(3)) for s, need in zip(service_of, needs, strict=True)
-        ),
-        goals=tuple(
-            Goal(0, kinds - 1, rng.randrange(1, 4), rng.randrange(1, 11)) for _ in range(rng.randrange(2))
-        ),
+        processes=tuple(Process(s, need, rng.randrange(3)) for s, need in zip(service_of, needs, strict=True)),
+        goals=tuple(Goal(0, kinds - 1, rng.randrange(1, 4), rng.randrange(1, 11)) for _ in range(rng.randrange(2))),
         process_weight=rng.choice((0, 1)),
         service_weight=rng.choice((0, 0, 10)),
         machine_weight=rng.choice((0, 5)),
@@ -90,6 +84,4 @@ def broken_rules(fleet: Reassignment, assignment: Ints) -> list[str]:
     found = [f"node {node} holds too much" for node in np.flatnonzero((load > fleet.capacity).any(axis=1))]
     held_by, tasks_there = np.unique(np.stack((fleet.service, assignment)), axis=1, return_counts=True)
     crowded = tasks_there > fleet.max_per_node[held_by[0]]
-    return found + [
-        f"node {node} holds too many tasks of service {s}" for s, node in held_by[:, crowded].T.tolist()
-    ]
+    return found + [f"node {node} holds too many tasks of service {s}" for s, node in held_by[:, crowded].T.tolist()]

@@ -196,9 +196,7 @@ class BackupStorm(VolumeStorm, AllBackedUp):
             if is_ready and self.rng.random() < 0.7:
                 id, problem = record.job.id, self.rng.choice(["", "", "broken"])
                 made = (*(record.snapshots or ()), Snapshot(id=str(id), time_ms=id))
-                self.do(
-                    c.EndBackupJob(volume=record.volume, id=id, now_ms=0, problem=problem, snapshots=made)
-                )
+                self.do(c.EndBackupJob(volume=record.volume, id=id, now_ms=0, problem=problem, snapshots=made))
 
 
 @pytest.mark.slow

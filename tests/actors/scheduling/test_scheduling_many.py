@@ -185,7 +185,7 @@ def test_room_is_for_the_highest_priority_of_more_services_than_one_plan_looks_a
 
 
 def test_services_of_low_priority_get_their_turn_although_the_state_keeps_changing(
-    monkeypatch: pytest.MonkeyPatch
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(repair_queue, "SLICE_WORK", 5_000)
     loop, going, scores = ControlLoop(nodes=1), RepairQueue(), Scores()

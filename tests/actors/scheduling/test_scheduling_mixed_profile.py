@@ -43,9 +43,7 @@ def some_kinds(rng):
         return Reservation(
             amounts=(rng.randrange(0, 9000), rng.randrange(0, 20_000)),
             gpus=gpus,
-            gpu_milli=share
-            if (gpus == 1 and rng.random() < 0.6) or (gpus == 2 and rng.random() < 0.3)
-            else 1000,
+            gpu_milli=share if (gpus == 1 and rng.random() < 0.6) or (gpus == 2 and rng.random() < 0.3) else 1000,
             models=rng.choice([(), (), (), ("K9",), ("M2", "K9"), ("none",)]),
         )
 
@@ -136,9 +134,7 @@ def takes(fleet, wanted, node):
     any_model = not wanted.gpus or not wanted.models
     return (
         bool(fleet.is_open[node])
-        and all(
-            free >= amount for free, amount in zip(fleet.free[node].tolist(), wanted.amounts, strict=True)
-        )
+        and all(free >= amount for free, amount in zip(fleet.free[node].tolist(), wanted.amounts, strict=True))
         and len(fitting) >= wanted.gpus
         and (any_model or fleet.models[node] in wanted.models)
     )
@@ -194,9 +190,7 @@ class Oracle:
             free, gpus = fleet.free[node].tolist(), fleet.gpu_free[node].tolist()
             left = [have - amount for have, amount in zip(free, wanted.amounts, strict=True)]
             before = self.usable(mix, free, gpus, fleet.models[node])
-            fitting = sorted(
-                (milli, device) for device, milli in enumerate(gpus) if milli >= wanted.gpu_milli
-            )
+            fitting = sorted((milli, device) for device, milli in enumerate(gpus) if milli >= wanted.gpu_milli)
             if wanted.gpus == 1 and wanted.gpu_milli < 1000:
                 choices = [(device,) for _, device in sorted(fitting, key=lambda item: item[1])]
             else:
@@ -206,9 +200,7 @@ class Oracle:
                 rest = [milli - wanted.gpu_milli * (device in devices) for device, milli in enumerate(gpus)]
                 after.append(self.usable(mix, left, rest, fleet.models[node]))
             gain = max(after) - before
-            score = STEP_MILLI * floor(STEPS * self.cosine(wanted, free, gpus)) + (
-                gain // total if total else 0
-            )
+            score = STEP_MILLI * floor(STEPS * self.cosine(wanted, free, gpus)) + (gain // total if total else 0)
             if best is None or score > best[0]:
                 best = (score, node, choices[after.index(max(after))])
         return best
@@ -286,9 +278,7 @@ def test_mixed_fills_a_begun_device_and_keeps_whole_ones_for_those_who_need_them
 
 
 def test_the_reason_for_an_unplaced_replica_counts_the_nodes_by_what_they_lack():
-    fleet = two_nodes(
-        capacity=np.array([[500, 8192], [8000, 8192], [8000, 9000]]), devices=np.array([2, 1, 0])
-    )
+    fleet = two_nodes(capacity=np.array([[500, 8192], [8000, 8192], [8000, 9000]]), devices=np.array([2, 1, 0]))
     fleet.set_open(2, False)
     answer = Placer(fleet).place(Reservation(amounts=(1000, 1024), gpus=2))
     assert str(answer) == (

@@ -47,9 +47,7 @@ def test_a_new_service_starts_where_there_is_room_and_the_rest_waits_with_its_re
 def test_a_change_of_the_number_alone_keeps_what_runs():
     service = only(plan(running(replicas=6), put(replicas=8)))
     assert (service.starts, service.stops, service.keeps, service.replaces) == (2, 0, 6, 0)
-    assert [(one.field, one.before, one.after, one.replaces) for one in service.changes] == [
-        ("replicas", 6, 8, False)
-    ]
+    assert [(one.field, one.before, one.after, one.replaces) for one in service.changes] == [("replicas", 6, 8, False)]
     service = only(plan(running(replicas=6), put(replicas=2)))
     assert (service.starts, service.stops, service.keeps) == (0, 4, 2)
 

@@ -87,8 +87,6 @@ def test_a_fleet_continues_from_where_its_tasks_have_moved() -> None:
         ({"depends": ((0, -1),)}, "depends names service -1"),
     ],
 )
-def test_columns_that_do_not_fit_are_refused_with_what_was_expected(
-    change: dict[str, object], text: str
-) -> None:
+def test_columns_that_do_not_fit_are_refused_with_what_was_expected(change: dict[str, object], text: str) -> None:
     with pytest.raises(ValueError, match=text):
         Reassignment(**COLUMNS | change)

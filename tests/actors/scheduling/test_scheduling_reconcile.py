@@ -90,9 +90,7 @@ def test_a_node_that_comes_back_shuts_down_what_was_replaced_and_keeps_the_rest(
     assert loop.settle() == []
     assert loop.tasks() == before
     assert loop.state.service("web").placed == 25
-    assert sum(task.desired == TaskState.SHUTDOWN for task in loop.state.tasks_of("n0")) == 25 - 5 - (
-        25 - kept
-    )
+    assert sum(task.desired == TaskState.SHUTDOWN for task in loop.state.tasks_of("n0")) == 25 - 5 - (25 - kept)
 
 
 def test_scaling_up_and_down_again_restores_the_same_tasks():
@@ -152,11 +150,7 @@ def test_a_failed_task_is_replaced_in_its_slot():
     loop = ControlLoop(nodes=2)
     loop.ask(web=4)
     before = loop.tasks()
-    loop.do(
-        c.ReportTasks(
-            node=before[2][0], incarnation=1, updates=report_updates([(before[2][1], TaskState.FAILED)])
-        )
-    )
+    loop.do(c.ReportTasks(node=before[2][0], incarnation=1, updates=report_updates([(before[2][1], TaskState.FAILED)])))
     loop.settle()
     assert 2 not in loop.tasks()
     loop.pass_time(5)
@@ -196,9 +190,7 @@ def test_the_reason_for_pending_replicas_is_given_for_each_node():
     assert explain(loop.state, "nobody") is None
     for name in ("n0", "n1"):
         loop.status(name, "down")
-    assert loop.state.pending()[0].reason.startswith(
-        "no node is ready: 12 of 12 replicas wait; 3 nodes are known"
-    )
+    assert loop.state.pending()[0].reason.startswith("no node is ready: 12 of 12 replicas wait; 3 nodes are known")
 
 
 def test_a_plan_of_many_runs_is_cut_and_the_next_one_goes_on(monkeypatch):

@@ -97,18 +97,14 @@ def test_mixed_keeps_whole_gpus_for_those_who_want_them():
     for number in range(2):
         loop.add(f"n{number}", 100)
         loop.node(f"n{number}", resources={"cpu_milli": 64_000, "gpus": 2})
-    loop.put(
-        name="whole", replicas=1, reservations={"gpus": 2, "cpu_milli": 8000}, placement={"profile": "mixed"}
-    )
+    loop.put(name="whole", replicas=1, reservations={"gpus": 2, "cpu_milli": 8000}, placement={"profile": "mixed"})
     loop.put(
         name="share",
         replicas=4,
         reservations={"gpus": 1, "gpu_milli": 250, "cpu_milli": 2000},
         placement={"profile": "mixed"},
     )
-    loop.put(
-        name="more", replicas=1, reservations={"gpus": 1, "cpu_milli": 8000}, placement={"profile": "mixed"}
-    )
+    loop.put(name="more", replicas=1, reservations={"gpus": 1, "cpu_milli": 8000}, placement={"profile": "mixed"})
     loop.settle()
     assert loop.state.pending() == ()
     held = {task.devices for task in loop.state.tasks_of_service("share")}
@@ -334,9 +330,7 @@ def test_scores_that_are_kept_from_plan_to_plan_change_no_choice(profile):
                 loop.do(c.PlaceTasks(term=1, made_at=loop.index, plan=plan))
         found.append(
             sorted(
-                (t.service, t.slot, t.node, t.devices)
-                for s in range(9)
-                for t in loop.state.tasks_of_service(f"s{s}")
+                (t.service, t.slot, t.node, t.devices) for s in range(9) for t in loop.state.tasks_of_service(f"s{s}")
             )
         )
     assert found[0] == found[1] != []

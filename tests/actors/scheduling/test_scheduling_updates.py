@@ -722,9 +722,7 @@ def scale(loop):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("happens", "good"), [(lose_a_node, 5), (drain_a_node, 5), (crash_one, 5), (scale, 8)]
-)
+@pytest.mark.parametrize(("happens", "good"), [(lose_a_node, 5), (drain_a_node, 5), (crash_one, 5), (scale, 8)])
 def test_a_paused_update_gives_the_failing_version_to_no_further_slots(happens, good):
     loop = paused()
     happens(loop)

@@ -62,9 +62,7 @@ class StandbyStory:
             try:
                 for _ in range(steps):
                     self.pass_time(chance.choice((0.3, 2, 8)) * chance.random())
-                    name = chance.choice(
-                        [*hosts.hosts, *[hosts.primary() or "a"] * 3, hosts.leading_host() or "a"]
-                    )
+                    name = chance.choice([*hosts.hosts, *[hosts.primary() or "a"] * 3, hosts.leading_host() or "a"])
                     step = chance.choice(self.steps)
                     self.told.append(f"{hosts.now_s:.1f} {step.__name__} {name}")
                     step(name)

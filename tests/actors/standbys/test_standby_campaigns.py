@@ -22,10 +22,7 @@ def test_the_protocol_keeps_its_promises() -> None:
 
 @pytest.mark.campaign
 def test_the_protocol_keeps_its_promises_in_many_worlds() -> None:
-    assert (
-        first_failure("", range(FIRST_SEED, FIRST_SEED + (2_000 if IS_FULL else 40)), (*UNSAFE, "stuck"))
-        == ""
-    )
+    assert first_failure("", range(FIRST_SEED, FIRST_SEED + (2_000 if IS_FULL else 40)), (*UNSAFE, "stuck")) == ""
 
 
 @pytest.mark.release("simulated-standbys")

@@ -40,9 +40,14 @@ def test_the_primary_and_a_missing_standby_are_shown():
         standbys = served.client.service(SERVICE)["standbys"]
         assert (standbys["primary"], standbys["survives_failure"]) == (primary, False)
         assert standbys["members"][0] | {"task": 0} == {
-            "slot": 1, "node": "node_0", "task": 0, "role": "standby", "state": "unreachable", "lag_bytes": None,
+            "slot": 1,
+            "node": "node_0",
+            "task": 0,
+            "role": "standby",
+            "state": "unreachable",
+            "lag_bytes": None,
             "error": None,
-        }  # fmt: skip
+        }
         assert [line.split()[2] for line in served.run("ps").splitlines() if "primary" in line] == [primary]
         assert running_replica(served.client, SERVICE)["role"] == "primary"
         assert f"of shop_db on {primary} was elected primary" in served.run("events")

@@ -33,9 +33,7 @@ class Log:
         self.calls += 1
         services = tuple(c.ServiceRequest(name=name, replicas=count) for name, count in replicas.items())
         return self.do(
-            c.SubmitCall(
-                call=c.ServiceCall(id=id or f"call-{self.calls}", services=services, idempotency_key=key)
-            )
+            c.SubmitCall(call=c.ServiceCall(id=id or f"call-{self.calls}", services=services, idempotency_key=key))
         )
 
     def execute(self, *, starts=(), stops=(), service="web", call=None):
@@ -49,9 +47,7 @@ class Log:
         )
 
     def place(self, *, starts=(), stops=(), service="web", term=None):
-        return self.do(
-            c.PlaceTasks(term=term or self.term, made_at=self.index, plan=plan(service, starts, stops))
-        )
+        return self.do(c.PlaceTasks(term=term or self.term, made_at=self.index, plan=plan(service, starts, stops)))
 
     def run(self, replicas, *starts):
         """A service `web` with these starts."""
@@ -67,6 +63,4 @@ class Log:
 
 
 def plan(service, starts, stops):
-    return c.Plan(
-        services=(c.ServicePlan(service=service, starts=pack(starts, PLAN), stops=pack(stops, PLAN)),)
-    )
+    return c.Plan(services=(c.ServicePlan(service=service, starts=pack(starts, PLAN), stops=pack(stops, PLAN)),))

@@ -70,7 +70,7 @@ SPEC = ServiceSpec(
     env={"DB_PASSWORD": "hunter2", "DB": "postgres://shop:hunter2@db", "MODE": "fast"},
     container_labels={"basicauth.users": "admin:$apr1$abcdefgh$hunter2"},
     command=("serve", "--api-key", "hunter2"),
-    entrypoint=("sh", "-c", "TOKEN=hunter2 exec \"$@\""),
+    entrypoint=("sh", "-c", 'TOKEN=hunter2 exec "$@"'),
     healthcheck=Healthcheck(test=("CMD-SHELL", "redis-cli -a hunter2 ping")),
     engine_options=EngineOptions(
         post_start=(StartCommand(command=("mc", "--password", "hunter2"), env={"MC_SECRET": "hunter2"}),)

@@ -57,9 +57,7 @@ def refusal(what: str, stack: str) -> str:
 @pytest.mark.parametrize("is_upgraded", [False, True])
 @pytest.mark.parametrize("is_removed", [False, True])
 @pytest.mark.parametrize("step", [1, -1])
-def test_a_volume_belongs_to_the_first_stack_that_declares_it(
-    step: int, is_removed: bool, is_upgraded: bool
-) -> None:
+def test_a_volume_belongs_to_the_first_stack_that_declares_it(step: int, is_removed: bool, is_upgraded: bool) -> None:
     (owner, volume), (other, similar) = [("blog", "test_data"), ("blog_test", "data")][::step]
     log = Log(8 if is_upgraded else c.RULES)
     assert not log.deploy(owner, with_volume(volume))
@@ -171,9 +169,7 @@ def test_an_engine_refuses_the_volume_of_another_cluster(asking, created_in, cre
         "version": 1,
         "stack": "shop",
     }
-    wanted = DesiredReplica(
-        key=ReplicaKey("home", asking, 1), spec=ServiceSpec(), image="", digest="", **replica
-    )
+    wanted = DesiredReplica(key=ReplicaKey("home", asking, 1), spec=ServiceSpec(), image="", digest="", **replica)
     if is_refused:
         with pytest.raises(EngineRefused, match="shop_data_prod belongs to a stack of another cluster"):
             check_cluster("volume", "shop_data_prod", wanted, created_in, created_for)

@@ -1,6 +1,5 @@
 """Removals that were stored with rules 11 can be undone in every later version, and older services keep sharing."""
 
-
 from control_loop import choose_command
 from recorded_states import apply, restore
 

@@ -21,9 +21,7 @@ def random_change(log: Log, draw: random.Random) -> None:
         case 0:
             log.submit(**{name: draw.randrange(4) for name in draw.sample(NAMES, 2)})
         case 1 if state.head() is not None:
-            log.do(
-                c.ExecuteCall(call_id=state.head().id, term=1, made_at=0, plan=plan_call(state, state.head()))
-            )
+            log.do(c.ExecuteCall(call_id=state.head().id, term=1, made_at=0, plan=plan_call(state, state.head())))
         case 2:
             log.status(node, draw.choice(("ready", "ready", "down")))
         case 3 if len(state.nodes()) < 4:
@@ -51,11 +49,7 @@ def test_a_list_that_follows_all_changes_equals_a_new_one(seed: int) -> None:
 def test_services_that_have_not_changed_are_not_described_again(monkeypatch: pytest.MonkeyPatch) -> None:
     log, shown = Log(nodes=1), ShownServices()
     log.submit(web=1, db=1, queue=0)
-    log.do(
-        c.ExecuteCall(
-            call_id=log.state.head().id, term=1, made_at=0, plan=plan_call(log.state, log.state.head())
-        )
-    )
+    log.do(c.ExecuteCall(call_id=log.state.head().id, term=1, made_at=0, plan=plan_call(log.state, log.state.head())))
     log.report("n0", [(1, TaskState.RUNNING), (2, TaskState.RUNNING)])
     shown.views(log.state, str, "0", None)
     described = []

@@ -205,21 +205,14 @@ def test_the_invariants_hold_for_any_plan_and_any_report():
         log = Log(nodes=3, capacity=rng.randrange(12))
         for _ in range(12):
             service, size = rng.choice(["web", "api"]), rng.randrange(1, 4)
-            starts = [
-                (rng.randrange(30), rng.randrange(1, 9), rng.randrange(-2, 5))
-                for _ in range(rng.randrange(4))
-            ]
+            starts = [(rng.randrange(30), rng.randrange(1, 9), rng.randrange(-2, 5)) for _ in range(rng.randrange(4))]
             stops = [(rng.randrange(30), rng.randrange(1, 9)) for _ in range(rng.randrange(3))]
             request = c.ServiceRequest(name=service, replicas=rng.randrange(25), slots_per_replica=size)
             log.do(c.SubmitCall(call=c.ServiceCall(id=f"{log.index}", services=(request,))))
-            assert log.execute(starts=starts, stops=stops, service=service).code in ("", "malformed"), (
-                f"seed {seed}"
-            )
+            assert log.execute(starts=starts, stops=stops, service=service).code in ("", "malformed"), f"seed {seed}"
             log.place(starts=starts[::-1], stops=stops[::-1], service=service)
             log.status(f"n{rng.randrange(3)}", rng.choice(["ready", "down"]))
-            runs = [
-                (rng.randrange(40), rng.randrange(1, 9), rng.choice([256, 512, 640, 7])) for _ in range(3)
-            ]
+            runs = [(rng.randrange(40), rng.randrange(1, 9), rng.choice([256, 512, 640, 7])) for _ in range(3)]
             log.do(c.ReportTasks(node=f"n{rng.randrange(3)}", incarnation=1, updates=pack(runs, REPORT)))
 
 
@@ -249,9 +242,7 @@ def test_a_report_of_another_node_an_older_incarnation_or_an_unknown_state_chang
         assert log.do(c.ReportTasks(node="n0", incarnation=3, updates=updates)).code == "malformed"
     for state in (513, -1, 65_536 + 512, TaskState.PENDING):
         log.report("n0", [(1, state)], incarnation=3)
-    log.report(
-        "n0", [(0, TaskState.FAILED), (2, TaskState.FAILED), (10**18, TaskState.FAILED)], incarnation=3
-    )
+    log.report("n0", [(0, TaskState.FAILED), (2, TaskState.FAILED), (10**18, TaskState.FAILED)], incarnation=3)
     assert log.state.tasks_of("n0") == before
 
 
@@ -332,9 +323,7 @@ def test_a_restored_state_is_the_same_and_goes_on_the_same():
     other.check()
     assert other.digest() == log.state.digest()
     assert other.pending_calls() == log.state.pending_calls()
-    finish = c.ExecuteCall(
-        call_id=log.state.head().id, term=1, made_at=0, plan=plan("web", [(1, 1, 2)], [(5, 4)])
-    )
+    finish = c.ExecuteCall(call_id=log.state.head().id, term=1, made_at=0, plan=plan("web", [(1, 1, 2)], [(5, 4)]))
     assert other.apply(log.index + 1, 1, finish) == log.do(finish)
     assert other.digest() == log.state.digest()
 

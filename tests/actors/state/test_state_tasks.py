@@ -31,12 +31,8 @@ def test_tasks_are_found_by_service_and_by_node_whatever_was_dropped(monkeypatch
             table.close_up(always=rng.random() < 0.1)
             assert len(table) == len(model), f"seed {seed}"
             for key in range(5):
-                assert table.of_service(key).ids.tolist() == [i for i in model if model[i][0] == key], (
-                    f"seed {seed}"
-                )
-                assert table.of_node(key).ids.tolist() == [i for i in model if model[i][1] == key], (
-                    f"seed {seed}"
-                )
+                assert table.of_service(key).ids.tolist() == [i for i in model if model[i][0] == key], f"seed {seed}"
+                assert table.of_node(key).ids.tolist() == [i for i in model if model[i][1] == key], f"seed {seed}"
 
 
 def test_a_task_takes_forty_bytes():
@@ -45,14 +41,10 @@ def test_a_task_takes_forty_bytes():
 
 def test_ids_are_never_given_twice_even_after_all_tasks_are_gone():
     table = TaskTable()
-    first = table.add(
-        service=0, slots=np.arange(3), nodes=np.zeros(3, dtype=np.int64), needs=0, version=1, now_ms=1
-    )
+    first = table.add(service=0, slots=np.arange(3), nodes=np.zeros(3, dtype=np.int64), needs=0, version=1, now_ms=1)
     table.drop(first)
     table.close_up(always=True)
-    again = table.add(
-        service=0, slots=np.arange(1), nodes=np.zeros(1, dtype=np.int64), needs=0, version=1, now_ms=1
-    )
+    again = table.add(service=0, slots=np.arange(1), nodes=np.zeros(1, dtype=np.int64), needs=0, version=1, now_ms=1)
     assert again.ids.tolist() == [4]
     copy = TaskTable()
     copy.load(table.columns(), table.next_id)

@@ -30,9 +30,7 @@ from raftyard.actors.system import Live
 
 pytestmark = pytest.mark.release("long-tests")
 
-SMALL = RaftConfig(
-    snapshot_entries=5, keep_entries=3, snapshot_chunk_bytes=200, max_snapshot_inflight_bytes=400
-)
+SMALL = RaftConfig(snapshot_entries=5, keep_entries=3, snapshot_chunk_bytes=200, max_snapshot_inflight_bytes=400)
 WIRE = LinkPolicy(delay_s=0.005)  # pieces of a snapshot take turns, so that something can happen between them
 SLOW = DiskFaults(sync_ms=150)
 WHILE_SAVING = 5
@@ -236,9 +234,14 @@ def test_a_write_that_ends_while_a_snapshot_is_installed_counts_as_durable() -> 
     """The write of an entry that agrees with the leader ends after the snapshot came, and before that is durable."""
     membership = Membership(voters=("a", "b", "c"))
     raft = Raft(
-        member="a", cluster="0", incarnation=1, config=RaftConfig(), random=Random(1),
-        restored=Restored(hard_state=HardState(term=1), membership=membership), now_ns=0,
-    )  # fmt: skip
+        member="a",
+        cluster="0",
+        incarnation=1,
+        config=RaftConfig(),
+        random=Random(1),
+        restored=Restored(hard_state=HardState(term=1), membership=membership),
+        now_ns=0,
+    )
     head: dict[str, Any] = {"cluster": "0", "sender": "b", "to": "a", "term": 1, "incarnation": 1}
     written = raft.step(
         0,
@@ -248,9 +251,7 @@ def test_a_write_that_ends_while_a_snapshot_is_installed_counts_as_durable() -> 
     assert [message.match for message in written.send_after_durable] == [1]
     installed = raft.step(
         0,
-        InstallSnapshot(
-            **head, index=5, snapshot_term=1, membership=membership, total=3, offset=0, data=b"all"
-        ),
+        InstallSnapshot(**head, index=5, snapshot_term=1, membership=membership, total=3, offset=0, data=b"all"),
     )
     assert installed.install is not None
     assert raft.durable_index == 0
@@ -304,9 +305,7 @@ def test_a_program_that_starts_again_has_its_services_from_snapshots_and_its_fil
         data.lock()
         seen.clear()
         try:
-            with Yard(
-                Live(), checked=False, port=None, nodes=3, raft=SMALL, data=data, observe=observe
-            ) as yard:
+            with Yard(Live(), checked=False, port=None, nodes=3, raft=SMALL, data=data, observe=observe) as yard:
                 yard.until(lambda: yard.picture()["leader"])
                 for number in range(15 * (1 - life)):
                     assert yard.submit(**{SERVICES[number % 5]: 1 + number})["status"] == "executed"

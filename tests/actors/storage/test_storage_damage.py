@@ -282,9 +282,7 @@ def test_temporary_errors_are_retried_and_do_not_count_as_damage(
     loaded(path)
 
 
-def test_a_file_that_another_program_reads_is_tried_again(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_file_that_another_program_reads_is_tried_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("raftyard.actors.storage.sqlite.BUSY_S", 0.01)
     copy = tmp_path / "copy" / "a.sqlite"
     killed(tmp_path / "a.sqlite", copy)
@@ -293,9 +291,7 @@ def test_a_file_that_another_program_reads_is_tried_again(
         reading.execute("SELECT count(*) FROM log").fetchone()
         with changing(copy) as database:
             database.execute("DELETE FROM log WHERE idx = 12")
-        with pytest.raises(
-            StorageBroken, match="write-ahead log busy.*; stop the program that uses it"
-        ) as found:
+        with pytest.raises(StorageBroken, match="write-ahead log busy.*; stop the program that uses it") as found:
             loaded(copy)
     assert not isinstance(found.value, StorageDamaged)
     loaded(copy)

@@ -35,9 +35,7 @@ class Counter:
         self.count = int(data)
 
 
-def test_each_new_folder_is_synced_into_the_one_above(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_each_new_folder_is_synced_into_the_one_above(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     synced: list[Path] = []
     monkeypatch.setattr(durable_files, "sync_folder", synced.append)
     folder = folders.DataFolder(tmp_path / "new" / "data")

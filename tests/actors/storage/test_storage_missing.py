@@ -163,9 +163,7 @@ def test_nothing_is_saved_into_a_file_that_was_deleted(tmp_path: Path, hurt: Cal
     storage.save(entry(1))
     hurt(file)
     storage.files_checked_s = 0.0  # That was a while ago.
-    with pytest.raises(
-        StorageDamaged, match="a.sqlite was deleted or replaced while it was in use; node a does not"
-    ):
+    with pytest.raises(StorageDamaged, match="a.sqlite was deleted or replaced while it was in use; node a does not"):
         storage.save(entry(2))
     with pytest.raises(StorageBroken):
         storage.save(entry(2))
@@ -226,9 +224,7 @@ def test_a_sessions_number_that_an_earlier_run_used_for_another_command_is_a_con
         with Live() as system, Replicated(system, "orders", Texts, data=tmp_path) as group:
             session = group.session("shop")
             if (text, number) == ("ninety pears", 1):
-                with pytest.raises(
-                    Conflict, match="number 1 of session shop was another command; this one was not"
-                ):
+                with pytest.raises(Conflict, match="number 1 of session shop was another command; this one was not"):
                     session.call(text, timeout_s=20)
             else:
                 assert session.call(text, timeout_s=20, sequence=number) == number

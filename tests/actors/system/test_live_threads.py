@@ -357,9 +357,7 @@ def test_nothing_is_lost_or_reordered_among_many_senders() -> None:
             assert [i for s, i in probe.received if s == sender] == list(range(2_000))
 
 
-def test_a_slow_handler_is_counted_and_told_to_those_who_debug(
-    gates: Any, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_slow_handler_is_counted_and_told_to_those_who_debug(gates: Any, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG, "raftyard")
     with Live() as system:
         system.spawn(Blocking, "a", *gates)

@@ -162,9 +162,7 @@ class Silent(Actor):
 def test_an_ask_that_nothing_can_answer_is_called_a_deadlock() -> None:
     with Virtual() as system:
         system.spawn(Silent, "a")
-        with pytest.raises(
-            AskTimeout, match="'a' did not answer int and nothing is left to happen: a deadlock"
-        ):
+        with pytest.raises(AskTimeout, match="'a' did not answer int and nothing is left to happen: a deadlock"):
             system.ask("a", 1)
         system.send("a", "tick")
         with pytest.raises(AskTimeout, match="within 2 s of virtual time"):

@@ -99,17 +99,14 @@ def current() -> dict[str, Fields]:
 
 def written(formats: dict[str, Fields]) -> str:
     lines = [
-        [f"{name}:", *[f"    {field}: {kind}" for field, kind in fields.items()]]
-        for name, fields in formats.items()
+        [f"{name}:", *[f"    {field}: {kind}" for field, kind in fields.items()]] for name, fields in formats.items()
     ]
     return "".join(f"{line}\n" for block in lines for line in block)
 
 
 def recorded(text: str) -> dict[str, Fields]:
     blocks = re.findall(r"^(\S.*):\n((?: .*\n)*)", text, re.M)
-    return {
-        name: dict(line.strip().split(": ", 1) for line in fields.splitlines()) for name, fields in blocks
-    }
+    return {name: dict(line.strip().split(": ", 1) for line in fields.splitlines()) for name, fields in blocks}
 
 
 def breaks(before: dict[str, Fields], now: dict[str, Fields]) -> Iterator[str]:
@@ -120,14 +117,10 @@ def breaks(before: dict[str, Fields], now: dict[str, Fields]) -> Iterator[str]:
             yield f"{name} has gone"
             continue
         yield from (
-            f"{name}: {field}: {kind} has changed"
-            for field, kind in fields.items()
-            if known.get(field) != kind
+            f"{name}: {field}: {kind} has changed" for field, kind in fields.items() if known.get(field) != kind
         )
         added = [field for field in known if field not in fields]
-        yield from (
-            f"{name}: {field} has no default value" for field in added if not known[field].endswith(" =")
-        )
+        yield from (f"{name}: {field} has no default value" for field in added if not known[field].endswith(" ="))
         if " array" in name and list(known)[: len(fields)] != list(fields):
             yield f"{name}: {', '.join(added)} must be at the end"
 

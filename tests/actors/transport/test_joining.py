@@ -29,9 +29,7 @@ class Host:
 
     def __init__(self) -> None:
         key = new_key()
-        self.record = HostRecord(
-            id="0000000a", address=f"127.0.0.1:{free_base()}", key=public_key(key), version="1.0"
-        )
+        self.record = HostRecord(id="0000000a", address=f"127.0.0.1:{free_base()}", key=public_key(key), version="1.0")
         self.token = Token(self.record.key.encode(), SECRET)
         self.asked: list[HostRecord] = []
         self.answers = [

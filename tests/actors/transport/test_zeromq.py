@@ -120,9 +120,7 @@ def test_an_incompatible_version_is_refused_by_name(
         dealer.send(b"whatever the next version may say")
     until(lambda: a.transport.counts.get("incompatible") == 3)
     (said,) = refusals(caplog)
-    assert said.startswith(
-        f"refused peer={addresses[1]}: incompatible version: it runs Raftyard 9.0, and this"
-    )
+    assert said.startswith(f"refused peer={addresses[1]}: incompatible version: it runs Raftyard 9.0, and this")
     dealer.context.destroy(0)
 
 

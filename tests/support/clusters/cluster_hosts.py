@@ -254,9 +254,7 @@ class ClusterHosts:
                 if identity(sender) in host.table.hosts.workers:
                     assert not refusal(identity(sender), to, message, host.table.get)
                 is_lost = self.lost and f"{to}/".startswith(f"cluster/{self.lost}/")
-                if (
-                    host.table.get(to) == place and not is_lost
-                ):  # Anything else is refused by a real transport.
+                if host.table.get(to) == place and not is_lost:  # Anything else is refused by a real transport.
                     host.system.send(to, message)
         for name, host in self.hosts.items():
             if host.system is not None:
@@ -315,6 +313,4 @@ def identity(name: str) -> str:
 
 def record(name: str, rules: int = RULES) -> HostRecord:
     api = f"localhost:{8000 + 100 * 'abcdefg'.index(name)}"
-    return HostRecord(
-        id=identity(name), address=f"{name}:1", key=f"key of {name}", api=api, version="1.0", rules=rules
-    )
+    return HostRecord(id=identity(name), address=f"{name}:1", key=f"key of {name}", api=api, version="1.0", rules=rules)

@@ -112,9 +112,7 @@ class DatabaseHosts(ClusterHosts):
 
     def up(self) -> list[str]:
         """The hosts whose servers run, and are not cut off."""
-        return [
-            name for name, host in self.hosts.items() if host.system and identity(name) not in self._cut_off
-        ]
+        return [name for name, host in self.hosts.items() if host.system and identity(name) not in self._cut_off]
 
     def engine(self, name: str) -> SimulatedEngine:
         engine = self.hosts[name].engine
@@ -165,11 +163,7 @@ class DatabaseHosts(ClusterHosts):
             return False
         database, data = self.state().database_table().get(SERVICE), self.members()[primary].data
         is_current = database is not None and (database.id, database.group.epoch) == (data.group, data.epoch)
-        return (
-            is_current
-            and database.group.founder is None
-            and len(self.state().desired_tasks(SERVICE).running()) == 3
-        )
+        return is_current and database.group.founder is None and len(self.state().desired_tasks(SERVICE).running()) == 3
 
     # -- waiting
 
@@ -178,9 +172,7 @@ class DatabaseHosts(ClusterHosts):
         end = self.now_s + within_s
         while not (value := holds()):
             reports = {name: one.report() for name, one in self.members().items()}
-            assert self.now_s < end, (
-                f"stuck for {within_s} s: {reports} {self.state().database_table()}"
-            )
+            assert self.now_s < end, f"stuck for {within_s} s: {reports} {self.state().database_table()}"
             self.run(0.1)
         return value
 

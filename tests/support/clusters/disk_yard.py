@@ -91,9 +91,7 @@ class DiskYard(Yard):
         return [node for node in super().nodes(cluster) if node.is_running]
 
     def why_unsettled(self, cluster: str = "0") -> str | None:
-        reading = [
-            name for name in self.names(cluster) if (node := self.node(name)) is None or not node.is_running
-        ]
+        reading = [name for name in self.names(cluster) if (node := self.node(name)) is None or not node.is_running]
         return f"{reading} have not read their disks" if reading else super().why_unsettled(cluster)
 
     def is_there(self, node: str) -> bool:

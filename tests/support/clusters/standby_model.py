@@ -138,9 +138,7 @@ class ModelWorld:
             heard = {n: replace(report, epoch=group.epoch) for n, report in heard.items()}
         if self.mutant == "empty members count":
             nothing = Position(FIRST, 0)
-            heard = {
-                n: replace(one, position=nothing) if one.state == "empty" else one for n, one in heard.items()
-            }
+            heard = {n: replace(one, position=nothing) if one.state == "empty" else one for n, one in heard.items()}
         if self.mutant == "no founder" and group.primary is None and all(one.records for one in self.members):
             self.states[-1] = replace(self.states[-1], founder=None)
         unwanted |= {n for n in range(3) if not self.reaches(n, 3)}
@@ -155,11 +153,7 @@ class ModelWorld:
     def commit(self, number: int) -> None:
         if self.commands and not number:
             command, group = self.late(self.commands), self.states[-1]
-            if (
-                self.mutant == "two elections in an epoch"
-                and command.verb == "elect"
-                and command.epoch == group.epoch
-            ):
+            if self.mutant == "two elections in an epoch" and command.verb == "elect" and command.epoch == group.epoch:
                 group = replace(group, primary=None)
             after = apply(group, command)
             if self.mutant == "replaced within an epoch" and command.verb == "register":
@@ -235,9 +229,7 @@ class ModelWorld:
         primary = self.members[source]
         is_meant = primary.epoch == epoch or self.mutant == "slots without epoch"
         return (
-            primary
-            if is_meant and primary.state in ("leading", "serving") and self.reaches(number, source)
-            else None
+            primary if is_meant and primary.state in ("leading", "serving") and self.reaches(number, source) else None
         )
 
     def work(self, number: int) -> None:
@@ -364,8 +356,7 @@ class ModelWorld:
         """In each phase, there are faults, some steps do not happen, and some messages are old."""
         random = self.random
         rates = {
-            fault: random.choice((0, 0.1, 0.4))
-            for fault in (self.crash, self.lose_disk, self.partition, self.suspect)
+            fault: random.choice((0, 0.1, 0.4)) for fault in (self.crash, self.lose_disk, self.partition, self.suspect)
         }
         lateness, slowness = random.choice((0, 0.15, 0.4)), random.choice((0.02, 0.12))
         for _ in range(PHASES):
@@ -399,9 +390,7 @@ class ModelWorld:
         for _ in range(40):
             for action, number in self.steps:
                 action(number)
-            if len(self.told) > before + 5 and all(
-                begins(one.records or (), self.told) for one in self.members
-            ):
+            if len(self.told) > before + 5 and all(begins(one.records or (), self.told) for one in self.members):
                 return
         raise Broken("stuck")
 

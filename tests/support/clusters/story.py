@@ -399,9 +399,11 @@ class Story:
     def _check_last_word(self, history: History) -> None:
         """Of the calls for one service the one that was made last counts."""
         last = {
-            name: (call, many) for call, wanted in self.promised.items() for name, many in wanted.items()
+            name: (call, many)
+            for call, wanted in self.promised.items()
+            for name, many in wanted.items()
             if call in history.executed
-        }  # fmt: skip
+        }
         for name, (call, many) in last.items():
             service = history.state.service(name)
             assert service is not None and service.replicas == many, f"{name}: {service}, but {call} said {many}"

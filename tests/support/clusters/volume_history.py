@@ -88,9 +88,7 @@ class OneHistory:
                     if has_started and (name, place, writer.task) not in self._seen:
                         self._seen[name, place, writer.task] = None
                         newer = [other for other, data in copies.items() if not copy.contains(data)]
-                        assert not newer, (
-                            f"task {writer.task} has started on {place!r}, but {name} is newer on {newer}"
-                        )
+                        assert not newer, f"task {writer.task} has started on {place!r}, but {name} is newer on {newer}"
 
     def _volumes(self) -> list[tuple[str, Copies]]:
         """The copies of each volume, without data that was abandoned."""
@@ -114,6 +112,4 @@ class OneHistory:
         for name, copies in self._volumes():
             if name in self.state.volume_table().places:
                 newest = [place for place, copy in copies.items() if all(map(copy.contains, copies.values()))]
-                assert any(place in left for place in newest), (
-                    f"the newest data of {name} has left with {newest}"
-                )
+                assert any(place in left for place in newest), f"the newest data of {name} has left with {newest}"

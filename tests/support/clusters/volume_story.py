@@ -35,10 +35,7 @@ class VolumeStory:
 
     def __init__(self, seed: int) -> None:
         self.chance = random.Random(f"volume story/{seed}")
-        own = {
-            f"0/node_{i}": SimulatedEngine(random.Random(f"{seed}/{i}"), EngineFaults())
-            for i in range(1, NODES)
-        }
+        own = {f"0/node_{i}": SimulatedEngine(random.Random(f"{seed}/{i}"), EngineFaults()) for i in range(1, NODES)}
         self.yard = EngineYard(seed, nodes=NODES, node_engines=own, observe=self.observe, checked=False)
         self.engines = {"": self.yard.engine} | own
         self.history = OneHistory(self.engines)

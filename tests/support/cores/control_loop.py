@@ -71,9 +71,7 @@ class ControlLoop:
 
     def put(self, name="web", version=None, **spec):
         """A service by the JSON of its spec."""
-        return self.do(
-            c.PutService(name=name, spec=read_spec(spec, name=name), version=version)
-        )
+        return self.do(c.PutService(name=name, spec=read_spec(spec, name=name), version=version))
 
     def node(self, name, **body):
         """A node's availability, labels, resources."""
@@ -85,8 +83,7 @@ class ControlLoop:
     def submit(self, size=1, **replicas):
         self.calls += 1
         services = tuple(
-            c.ServiceRequest(name=name, replicas=count, slots_per_replica=size)
-            for name, count in replicas.items()
+            c.ServiceRequest(name=name, replicas=count, slots_per_replica=size) for name, count in replicas.items()
         )
         return self.do(c.SubmitCall(call=c.ServiceCall(id=f"call-{self.calls}", services=services)))
 
@@ -122,13 +119,10 @@ class ControlLoop:
         """The node's agent reports that everything it was assigned is running, and the rest stopped."""
         tasks = self.state.tasks_of(node)
         wanted = {
-            task.id: TaskState.RUNNING if task.desired == TaskState.RUNNING else TaskState.SHUTDOWN
-            for task in tasks
+            task.id: TaskState.RUNNING if task.desired == TaskState.RUNNING else TaskState.SHUTDOWN for task in tasks
         }
         incarnation = max(1, self.state.node(node).incarnation)
-        return self.do(
-            c.ReportTasks(node=node, incarnation=incarnation, updates=report_updates(wanted.items()))
-        )
+        return self.do(c.ReportTasks(node=node, incarnation=incarnation, updates=report_updates(wanted.items())))
 
     def tasks(self, service="web"):
         """{slot: (node name, task id)} of what is wanted running."""

@@ -50,9 +50,7 @@ class Chaos:
             storage_patience_ms=aside.choice((5_000, 200)),
             keep_bytes=aside.choice((16 << 20, 16 << 20, 16 << 20, 30)),
             keep_entries=draw.choice((0,) if self.mood == "snapshots" else (0, 5, 50)),
-            snapshot_chunk_bytes=(
-                chunk := draw.choice((7, 20, 100) if self.mood == "snapshots" else (100, 1 << 18))
-            ),
+            snapshot_chunk_bytes=(chunk := draw.choice((7, 20, 100) if self.mood == "snapshots" else (100, 1 << 18))),
             max_snapshot_inflight_bytes=chunk * draw.choice((1, 3, 8)),
         )
         self.simulation = self.simulation_class(
@@ -112,13 +110,30 @@ class Chaos:
 
     def act(self) -> None:
         kinds = (
-            (self.propose, 10), (self.read, 4), (self.cut, 3), (self.isolate, 2), (self.heal, 5), (self.crash, 3),
-            (self.restart, 6), (self.change, 6), (self.transfer, 4), (self.crash_all, 0.2), (self.split, 2),
-            (self.strand, 3), (self.snapshot, 5), (self.pause, 2), (self.resume, 6), (self.shape, 1),
-            (self.spike, 1), (self.break_disk, 1), (self.stall_disk, 1), (self.change_apart, 1),
-            (self.leave_behind, 8 * (self.mood == "snapshots")), (self.betray, 6 * (self.mood == "leases")),
+            (self.propose, 10),
+            (self.read, 4),
+            (self.cut, 3),
+            (self.isolate, 2),
+            (self.heal, 5),
+            (self.crash, 3),
+            (self.restart, 6),
+            (self.change, 6),
+            (self.transfer, 4),
+            (self.crash_all, 0.2),
+            (self.split, 2),
+            (self.strand, 3),
+            (self.snapshot, 5),
+            (self.pause, 2),
+            (self.resume, 6),
+            (self.shape, 1),
+            (self.spike, 1),
+            (self.break_disk, 1),
+            (self.stall_disk, 1),
+            (self.change_apart, 1),
+            (self.leave_behind, 8 * (self.mood == "snapshots")),
+            (self.betray, 6 * (self.mood == "leases")),
             (self.come_back_empty, 8 * self.loses_disks),
-        )  # fmt: skip
+        )
         weights = [weight * temper for (_, weight), temper in zip(kinds, self.temper, strict=False)]
         act = self.random.choices([act for act, _ in kinds], weights)[0]
         self.done[act.__name__] = self.done.get(act.__name__, 0) + 1
@@ -159,9 +174,7 @@ class Chaos:
         """A leader that is cut off, perhaps with a friend, goes on taking work that will be overwritten."""
         leader = self.simulation.leader()
         if leader is not None:
-            self.simulation.isolate(
-                leader, *self.random.sample(self.simulation.names, self.random.choice((0, 1)))
-            )
+            self.simulation.isolate(leader, *self.random.sample(self.simulation.names, self.random.choice((0, 1))))
             for _ in range(self.random.choice((1, 3))):
                 self.propose()
                 if leader in self.simulation.awake:
@@ -404,8 +417,6 @@ class Chaos:
         for name in members:
             core = simulation.core(name)
             first = max(core.first_index, log.first_index)
-            assert core.entries(first, core.last_index + 1) == log.entries(first, log.last_index + 1), (
-                f"{name} differs"
-            )
+            assert core.entries(first, core.last_index + 1) == log.entries(first, log.last_index + 1), f"{name} differs"
             applied = simulation.members[name].applied
             assert applied == simulation.members[leader].applied, f"{name} applied otherwise"

@@ -179,9 +179,7 @@ class Exploration:
 
     # --- One step, and what must hold after it ---
 
-    def after(
-        self, world: World, path: tuple[Any, ...], number: int, event: Any, told: Any
-    ) -> tuple[Any, World]:
+    def after(self, world: World, path: tuple[Any, ...], number: int, event: Any, told: Any) -> tuple[Any, World]:
         one = world.members[number]
         core: Raft = pickle.loads(one.core)
         if type(event) is DeadlineReached:
@@ -205,9 +203,7 @@ class Exploration:
             writes = (*one.writes, (ready.persist, ready.send_after_durable))
             return with_member(world, number, msgspec.structs.replace(one, writes=writes))
         disk = self.saved(one, ready.persist, path)
-        world = post(
-            with_member(world, number, msgspec.structs.replace(one, disk=disk)), ready.send_after_durable
-        )
+        world = post(with_member(world, number, msgspec.structs.replace(one, disk=disk)), ready.send_after_durable)
         return self.step(world, path, number, core, ready.persist.done)
 
     def note(self, world: World, path: tuple[Any, ...], number: int, core: Raft, ready: Ready) -> World:
@@ -234,9 +230,7 @@ class Exploration:
                     self.demand(index == len(committed) + 1, path, f"entry {index} is applied too early")
                     committed.append(entry)
                     self.demand(self.is_on_a_majority(world, index, entry), path, f"entry {index} is lost")
-        return msgspec.structs.replace(
-            world, leaders=tuple(sorted(leaders.items())), committed=tuple(committed)
-        )
+        return msgspec.structs.replace(world, leaders=tuple(sorted(leaders.items())), committed=tuple(committed))
 
     def is_on_a_majority(self, world: World, index: int, entry: tuple[int, bytes]) -> bool:
         """On disks: what memories hold does not count."""
@@ -252,9 +246,7 @@ class Exploration:
             for other in world.members[:number]:
                 same = [
                     at
-                    for at, (mine, theirs) in enumerate(
-                        zip(one.disk.terms, other.disk.terms, strict=False), 1
-                    )
+                    for at, (mine, theirs) in enumerate(zip(one.disk.terms, other.disk.terms, strict=False), 1)
                     if mine == theirs
                 ]
                 last = same[-1] if same else 0

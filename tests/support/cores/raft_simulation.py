@@ -115,8 +115,7 @@ class RaftSimulation:
         self.names = tuple(f"n{i}" for i in range(voters + spare))
         restored = Restored.bootstrap(self.names[:voters])
         self.members = {
-            name: Member(name, restored if name in self.names[:voters] else Restored.bootstrap())
-            for name in self.names
+            name: Member(name, restored if name in self.names[:voters] else Restored.bootstrap()) for name in self.names
         }
         self.reads: dict[int, int] = {}
         self.reads_answered: list[int] = []
@@ -380,13 +379,9 @@ class RaftSimulation:
         """The state that comes must be the one that everybody has after the same entries."""
         member.applied = unpack(snapshot.data)
         committed = self.invariants.committed_payloads[: snapshot.index]
-        assert [payload for _, payload in member.applied] == committed, (
-            f"{member.name} installs another state"
-        )
+        assert [payload for _, payload in member.applied] == committed, f"{member.name} installs another state"
         self.installed += 1
-        installed = SnapshotInstalled(
-            index=snapshot.index, term=snapshot.term, incarnation=member.incarnation
-        )
+        installed = SnapshotInstalled(index=snapshot.index, term=snapshot.term, incarnation=member.incarnation)
         self.write(member, (snapshot, installed), ())
 
     def snapshot(self, name: str) -> None:
@@ -530,7 +525,5 @@ class RaftSimulation:
         if isinstance(answer, ReadFailed):
             self.reads_failed.append(answer.ref)
             return
-        assert answer.index >= needed, (
-            f"stale read {answer.ref}: index {answer.index}, {needed} was committed"
-        )
+        assert answer.index >= needed, f"stale read {answer.ref}: index {answer.index}, {needed} was committed"
         self.reads_answered.append(answer.ref)

@@ -125,10 +125,7 @@ class Stage:
         learners, spare = int(chosen.pop("learners", 0)), int(chosen.pop("spare", 0))
         values = {"on": True, "off": False}
         self.config = RaftConfig(
-            **{
-                name.replace("-", "_"): values[text] if text in values else int(text)
-                for name, text in chosen.items()
-            }
+            **{name.replace("-", "_"): values[text] if text in values else int(text) for name, text in chosen.items()}
         )
         names = tuple(f"n{number + 1}" for number in range(int(voters) + learners + spare))
         first = Restored.bootstrap(names[: int(voters)], names[int(voters) : int(voters) + learners])
@@ -248,9 +245,7 @@ class Stage:
         player, core = self.players[name], self.core(name)
         taken = core.snapshot_at(core.handed_index)
         data = b" ".join(player.applied)
-        self.save(
-            player, Snapshot(index=taken.index, term=taken.term, membership=taken.membership, data=data), taken
-        )
+        self.save(player, Snapshot(index=taken.index, term=taken.term, membership=taken.membership, data=data), taken)
 
     def install(self, player: Player, snapshot: Snapshot) -> None:
         player.applied = snapshot.data.split()
@@ -283,11 +278,7 @@ class Stage:
         if wire is None:
             return list(self.wire)
         sender, _, to = wire.partition("->")
-        return [
-            message
-            for message in self.wire
-            if sender in ("", "*", message.sender) and to in ("", "*", message.to)
-        ]
+        return [message for message in self.wire if sender in ("", "*", message.sender) and to in ("", "*", message.to)]
 
     def chosen(self, wire: str | None, count: str | None) -> list[Any]:
         if wire is not None and wire.isdigit():

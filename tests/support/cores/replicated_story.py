@@ -24,9 +24,7 @@ from raftyard.actors.scenarios.histories import Operation
 from raftyard.actors.storage.simulated import DiskFaults
 
 KEYS = ("x", "y")
-SMALL = RaftConfig(
-    snapshot_entries=10, keep_entries=3, snapshot_chunk_bytes=50, max_snapshot_inflight_bytes=100
-)
+SMALL = RaftConfig(snapshot_entries=10, keep_entries=3, snapshot_chunk_bytes=50, max_snapshot_inflight_bytes=100)
 
 
 class Texts:
@@ -114,10 +112,15 @@ class HistoryClient(Actor):
     def note(self, result: Any, end: float | None) -> None:
         self.history.append(
             Operation(
-                client=self.context.name, key=self.key, kind=self.kind, argument=self.argument,
-                result=result, start=self.start, end=end,
+                client=self.context.name,
+                key=self.key,
+                kind=self.kind,
+                argument=self.argument,
+                result=result,
+                start=self.start,
+                end=end,
             )
-        )  # fmt: skip
+        )
 
     def on_stop(self) -> None:
         if self.kind not in ("", "get"):

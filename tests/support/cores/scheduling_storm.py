@@ -143,9 +143,7 @@ class Storm(ControlLoop):
     def agent(self):
         node = self.somebody()
         states = {
-            task.id: self.rng.choice(list(TaskState))
-            for task in self.state.tasks_of(node)
-            if self.rng.random() < 0.4
+            task.id: self.rng.choice(list(TaskState)) for task in self.state.tasks_of(node) if self.rng.random() < 0.4
         }
         incarnation = self.rng.randrange(1, 3)
         self.do(c.ReportTasks(node=node, incarnation=incarnation, updates=report_updates(states.items())))
@@ -261,9 +259,7 @@ def assert_converged(storm):
     for number in range(storm.calls):
         call = state.call(f"call-{number + 1}")
         assert call.status == "executed"
-        assert storm.ended.get(call.id, 0) == (0 if call.merged_into else 1), (
-            f"{call.id} was carried out again"
-        )
+        assert storm.ended.get(call.id, 0) == (0 if call.merged_into else 1), f"{call.id} was carried out again"
 
 
 def may_stay(storm, service):
@@ -271,9 +267,7 @@ def may_stay(storm, service):
     leave last, or where another rule came later."""
     nodes = {node.name: node for node in storm.state.nodes()}
     waits = bool(service.pending or storm.state.why_not_running(service.name))
-    misplaced = [
-        nodes[node] for node, _ in storm.tasks(service.name).values() if not is_allowed(storm, service, node)
-    ]
+    misplaced = [nodes[node] for node, _ in storm.tasks(service.name).values() if not is_allowed(storm, service, node)]
     return all(
         bool(node.drain_parallel) and (waits or service.spec.is_global) if node.availability == "drain" else waits
         for node in misplaced

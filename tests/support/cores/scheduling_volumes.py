@@ -69,9 +69,7 @@ class VolumeStorm(Storm):
 
     def add(self, name, capacity=100):
         host = self.rng.choice("abc")
-        return self.do(
-            c.AddNode(name=name, host="x", port=None, capacity=capacity, host_id=host, rules=self.rules)
-        )
+        return self.do(c.AddNode(name=name, host="x", port=None, capacity=capacity, host_id=host, rules=self.rules))
 
     def do(self, command):
         if isinstance(command, c.PutService):

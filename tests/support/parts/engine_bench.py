@@ -26,9 +26,7 @@ class Bench:
         self.wanted: dict[int, DesiredReplica] = {}
         system.spawn(Engine, "engine", "container", self.engine)
 
-    def want(
-        self, *tasks: int, image: str = "web@sha256:1", has_run: tuple[int, ...] = (), **spec: Any
-    ) -> None:
+    def want(self, *tasks: int, image: str = "web@sha256:1", has_run: tuple[int, ...] = (), **spec: Any) -> None:
         """These tasks and no others; those that were wanted before stay as they were."""
         self.wanted = {task: self.wanted.get(task) or replica(task, image, **spec) for task in tasks}
         self.version += 1

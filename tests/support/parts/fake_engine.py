@@ -99,9 +99,7 @@ class FakeEngine:
             json.loads(raw) if raw and is_json else raw,
         )
         self.requests.append(asked)
-        found = next(
-            (answer for call, answer in self.answers.items() if re.fullmatch(call, asked.call)), self._usual
-        )
+        found = next((answer for call, answer in self.answers.items() if re.fullmatch(call, asked.call)), self._usual)
         status, body = found(asked) if callable(found) else found
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
         request.send_response_only(status)
@@ -126,9 +124,7 @@ class FakeEngine:
                 return 200, {}
             case ["GET ", "containers", "json"]:
                 filters = json.loads(asked.query.get("filters", "{}"))
-                return 200, [
-                    row for id in self._containers if _has(row := self.row(id), filters.get("label", []))
-                ]
+                return 200, [row for id in self._containers if _has(row := self.row(id), filters.get("label", []))]
             case ["POST ", "containers", "create"]:
                 self._created += 1
                 id = f"{self._created:064x}"
@@ -165,9 +161,7 @@ class FakeEngine:
             "State": container["state"],
             "Labels": container["body"]["Labels"],
             "HostConfig": {"NetworkMode": container["body"]["HostConfig"]["NetworkMode"]},
-            "NetworkSettings": {
-                "Networks": {name: {"IPAddress": address} for name, address in addresses.items()}
-            },
+            "NetworkSettings": {"Networks": {name: {"IPAddress": address} for name, address in addresses.items()}},
         }
 
 
@@ -176,9 +170,7 @@ def _has(row: dict[str, Any], labels: list[str]) -> bool:
     return found.issuperset(labels)
 
 
-def wanted(
-    devices: tuple[int, ...] = (), service: str = "shop_web", task: int = 1, **spec: Any
-) -> DesiredReplica:
+def wanted(devices: tuple[int, ...] = (), service: str = "shop_web", task: int = 1, **spec: Any) -> DesiredReplica:
     """A replica of a service with this spec."""
     return DesiredReplica(
         key=ReplicaKey("home1", "0", task),

@@ -46,6 +46,4 @@ def query(name: str, kind: int = 1) -> bytes:
 
 def response(question: bytes, *addresses: str) -> bytes:
     records = [struct.pack(">3HIH", 0xC00C, 1, 1, 1, 4) + socket.inet_aton(one) for one in addresses]
-    return (
-        question[:2] + struct.pack(">5H", 0x8180, 1, len(records), 0, 0) + question[12:] + b"".join(records)
-    )
+    return question[:2] + struct.pack(">5H", 0x8180, 1, len(records), 0, 0) + question[12:] + b"".join(records)

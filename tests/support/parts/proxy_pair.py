@@ -28,9 +28,7 @@ class ProxyPair:
         backends = [msgspec.structs.replace(one.backend, proxy_protocol=self._proxy_protocol) for one in replicas]
         return self._serve(proxy, published(*backends, published=self.port), to)
 
-    def serve_datagrams(
-        self, proxy: ProxyProcess, *replicas: socket.socket, to: tuple[Gate, ...] = ()
-    ) -> Gate:
+    def serve_datagrams(self, proxy: ProxyProcess, *replicas: socket.socket, to: tuple[Gate, ...] = ()) -> Gate:
         """The same for UDP."""
         backends = [Backend(host="127.0.0.1", port=one.getsockname()[1]) for one in replicas]
         return self._serve(proxy, published(*backends, published=self.port, protocol="udp"), to)

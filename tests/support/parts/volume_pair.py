@@ -30,9 +30,7 @@ class VolumePair:
 
     def want(self, *jobs: VolumeJob) -> None:
         self._version += 1
-        told = RunReplicas(
-            agent="agent", cluster="0", node="node_0", version=self._version, wanted=(), jobs=jobs
-        )
+        told = RunReplicas(agent="agent", cluster="0", node="node_0", version=self._version, wanted=(), jobs=jobs)
         self._system.send("source", told)
 
     def use(self, volume: str) -> None:

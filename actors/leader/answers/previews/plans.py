@@ -239,8 +239,7 @@ def _planned_service_view(service: ServicePlanned, address: Address) -> Value:
         "changes": [msgspec.to_builtins(change) for change in service.changes],
     }
     view |= {
-        field: getattr(service, field)
-        for field in ("starts", "stops", "moves", "replaces", "keeps", "waits", "waited")
+        field: getattr(service, field) for field in ("starts", "stops", "moves", "replaces", "keeps", "waits", "waited")
     }
     view["nodes"] = {
         address(node): {"starts": starts, "stops": stops} for node, starts, stops in service.nodes[:MAX_SHOWN]

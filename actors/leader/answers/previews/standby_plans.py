@@ -24,9 +24,7 @@ def _correct_service(service: ServicePlanned, request: PlanRequest, database: Co
     if database is None:
         return service
     if isinstance(request, DrainPlanRequest) and not service.moves:
-        return replace(
-            service, reason="; ".join(filter(None, (after_drain(database, request.nodes), service.reason)))
-        )
+        return replace(service, reason="; ".join(filter(None, (after_drain(database, request.nodes), service.reason))))
     if not isinstance(request, LossPlanRequest) or service.waits <= service.waited:
         return service
     waits = service.waited if database.survives(request.nodes) else service.waits
@@ -41,6 +39,4 @@ def survival_with_standbys(survival: Survival, databases: Mapping[str, Condition
         continuing = [name for name, database in databases.items() if database.survives([loss.node])]
         if services := tuple([(name, waits) for name, waits in loss.services if name not in continuing]):
             losses.append(replace(loss, services=services, waits=sum(waits for _, waits in services)))
-    return replace(
-        survival, losses=tuple(losses), survivable=survival.survivable + len(survival.losses) - len(losses)
-    )
+    return replace(survival, losses=tuple(losses), survivable=survival.survivable + len(survival.losses) - len(losses))

@@ -33,9 +33,7 @@ class AccessChecks:
     def describe_access(self) -> HostAccess:
         """See `Runtime.host_access`."""
         folder = "" if self._api.is_remote else str(self._folder)
-        return HostAccess(
-            folder=folder, socket=self._api.socket, policy=self._policy, permissions=self._permissions()
-        )
+        return HostAccess(folder=folder, socket=self._api.socket, policy=self._policy, permissions=self._permissions())
 
     def permit_spec(
         self, spec: ServiceSpec, cluster: str = "0", stack: str | None = None, *, is_preview: bool = False
@@ -50,9 +48,7 @@ class AccessChecks:
             if stack == "":
                 raise
         granted = [
-            item
-            for item in self._permissions()
-            if stack is None or (item.cluster, item.stack) == (cluster, stack)
+            item for item in self._permissions() if stack is None or (item.cluster, item.stack) == (cluster, stack)
         ]
         hidden = {
             mount.source: path
@@ -61,12 +57,8 @@ class AccessChecks:
             if (path := permission.granted_path(mount.source)) and _is_hidden(mount.source)
         }
         resolved = self._resolve_as_root([*hidden]) if hidden and not is_preview else hidden
-        command = (
-            command_line("permission", "grant", stack, cluster=cluster.partition(":")[0]) if stack else ""
-        )
-        return permitted(
-            spec, self._policy, self._api.socket, granted=granted, resolved=resolved, command=command
-        )
+        command = command_line("permission", "grant", stack, cluster=cluster.partition(":")[0]) if stack else ""
+        return permitted(spec, self._policy, self._api.socket, granted=granted, resolved=resolved, command=command)
 
     def _permissions(self) -> tuple[Permission, ...]:
         try:

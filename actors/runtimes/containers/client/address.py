@@ -33,11 +33,7 @@ class EngineAddress(msgspec.Struct, frozen=True, kw_only=True):
         """The name or address of the engine's machine, as its user wrote it. Empty if it is this one."""
         parts = urlsplit(self.url)
         host = parts.hostname or ""
-        return (
-            ""
-            if parts.scheme not in ("tcp", "ssh") or (parts.scheme == "tcp" and _is_loopback(host))
-            else host
-        )
+        return "" if parts.scheme not in ("tcp", "ssh") or (parts.scheme == "tcp" and _is_loopback(host)) else host
 
 
 def usual_engine(environ: Mapping[str, str], *, allow_insecure: bool = False) -> EngineAddress:
@@ -51,9 +47,7 @@ def usual_engine(environ: Mapping[str, str], *, allow_insecure: bool = False) ->
     places = ["/var/run/docker.sock", "/run/podman/podman.sock"]
     places += [f"{runtime}/docker.sock", f"{runtime}/podman/podman.sock"] if runtime else []
     places += [f"{home}/.docker/run/docker.sock"] if home else []
-    return EngineAddress(
-        url="unix://" + next((place for place in places if os.path.exists(place)), places[0])
-    )
+    return EngineAddress(url="unix://" + next((place for place in places if os.path.exists(place)), places[0]))
 
 
 def named_engine(name: str, environ: Mapping[str, str], *, allow_insecure: bool = False) -> EngineAddress:
@@ -64,9 +58,7 @@ def named_engine(name: str, environ: Mapping[str, str], *, allow_insecure: bool 
     if "://" not in name:
         found = _context(name, environ)
         if found is None:
-            raise EngineRefused(
-                f"{name} is no Docker context (`docker context ls`) and no URL such as ssh://user@host"
-            )
+            raise EngineRefused(f"{name} is no Docker context (`docker context ls`) and no URL such as ssh://user@host")
         return _checked(found, allow_insecure=allow_insecure)
     url, _, query = name.partition("?")
     certs = parse_qs(query).get("certs", [""])[0] or environ.get("DOCKER_CERT_PATH", "")
@@ -116,9 +108,7 @@ def _checked(address: EngineAddress, *, allow_insecure: bool) -> EngineAddress:
     if not host:
         raise EngineRefused(f"{url} is not an address of the form tcp://host:2376")
     if address.certs and not any(os.path.isfile(os.path.join(address.certs, name)) for name in _CERTIFICATES):
-        raise EngineRefused(
-            f"{address.certs} has no certificates for {url}: put {', '.join(_CERTIFICATES)} there"
-        )
+        raise EngineRefused(f"{address.certs} has no certificates for {url}: put {', '.join(_CERTIFICATES)} there")
     if not (address.certs or allow_insecure or _is_loopback(host)):
         raise EngineRefused(
             f"{url} has no TLS, so anyone in the network could control that machine: name the directory of its "

@@ -147,9 +147,7 @@ class EngineApi:
         except (errors.DockerException, broken.HTTPError, OSError) as error:
             # The next connection may be to another version of the engine.
             self._client = None
-            raise EngineAway(
-                f"the container engine at {self.url} does not answer: {_cause(error)}"
-            ) from error
+            raise EngineAway(f"the container engine at {self.url} does not answer: {_cause(error)}") from error
 
     @contextmanager
     def new_connection(self) -> Iterator[Any]:
@@ -208,9 +206,7 @@ class EngineApi:
         id = "" if self.is_podman else info.get("ID", "")
         first = self._known.setdefault((id, info.get("Name", ""), info.get("DockerRootDir", "")), self.url)
         if first != self.url:
-            raise EngineRefused(
-                f"{self.url} and {first} are the same container engine: use the same address for both"
-            )
+            raise EngineRefused(f"{self.url} and {first} are the same container engine: use the same address for both")
 
     def _is_out_of_reach(self, info: Mapping[str, Any]) -> bool:
         is_rootless = any("rootless" in option for option in info.get("SecurityOptions") or ())

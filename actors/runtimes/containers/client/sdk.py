@@ -81,9 +81,7 @@ def _tls(address: EngineAddress) -> Any:
     ca, cert, key = [os.path.join(address.certs, name) for name in ("ca.pem", "cert.pem", "key.pem")]
     own = (cert, key) if os.path.exists(cert) or os.path.exists(key) else None
     try:
-        return sdk("docker.tls").TLSConfig(
-            client_cert=own, ca_cert=ca if os.path.exists(ca) else None, verify=True
-        )
+        return sdk("docker.tls").TLSConfig(client_cert=own, ca_cert=ca if os.path.exists(ca) else None, verify=True)
     except sdk("docker.errors").TLSParameterError as error:
         raise EngineRefused(f"the certificates in {address.certs} are incomplete: {error}") from error
 

@@ -58,9 +58,7 @@ class ContainerHooks:
         """Run the commands in the label of a container that has just started."""
         if not label:
             return None
-        thread = Thread(
-            target=self._run, args=(container, _decoded(label)), name="raftyard-post-start", daemon=True
-        )
+        thread = Thread(target=self._run, args=(container, _decoded(label)), name="raftyard-post-start", daemon=True)
         thread.start()
         return thread
 

@@ -21,9 +21,7 @@ from ....storage.durable_files import make_folder
 
 FOLDER = "fence"
 _AGAIN_S = 5.0
-_START = (
-    "import runpy, sys; sys.path.insert(0, sys.argv.pop(1)); runpy.run_module('fence', run_name='__main__')"
-)
+_START = "import runpy, sys; sys.path.insert(0, sys.argv.pop(1)); runpy.run_module('fence', run_name='__main__')"
 _log = logging.getLogger("raftyard")
 
 

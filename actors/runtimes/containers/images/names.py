@@ -56,9 +56,7 @@ def tags_of(image: dict[str, Any]) -> tuple[str, ...]:
 
 def is_named(image: dict[str, Any]) -> bool:
     """Whether the image has any name besides its ID."""
-    return bool(tags_of(image)) or any(
-        not name.startswith("<none>") for name in image.get("RepoDigests") or ()
-    )
+    return bool(tags_of(image)) or any(not name.startswith("<none>") for name in image.get("RepoDigests") or ())
 
 
 def has_other_names(reference: str, image: dict[str, Any]) -> bool:

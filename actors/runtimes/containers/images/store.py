@@ -85,9 +85,7 @@ class Images:
         mounts = anonymous_mounts(wanted, self.volumes(image))
         return tuple([mount.target for mount in mounts if mount not in wanted.spec.volumes])
 
-    def pin(
-        self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = ""
-    ) -> str:
+    def pin(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = "") -> str:
         """Pull the image if necessary, and return a name with which every machine gets the same one: `name@sha256:…`.
 
         An image that was never in a registry has no such name. In this case, its ID is returned, which only this
@@ -96,9 +94,7 @@ class Images:
         reference = with_tag(spec.image)
         image = self._locate(reference)
         if image is None and spec.pull_policy == "never":
-            raise EngineRefused(
-                f"image {spec.image} is not on this machine, and its pull_policy is `never`"
-            )
+            raise EngineRefused(f"image {spec.image} is not on this machine, and its pull_policy is `never`")
         if image is None and reference.startswith("sha256:"):
             why = f"image {spec.image} is not on this machine, and no registry has it"
             raise EngineRefused(f"{why}; deploy again from where it was built")
@@ -191,9 +187,7 @@ class Images:
             return pinned
         return self._name_to_pin(reference, image)
 
-    def _is_other(
-        self, reference: str, image: dict[str, Any] | None, pinned: str, before: str | None
-    ) -> bool:
+    def _is_other(self, reference: str, image: dict[str, Any] | None, pinned: str, before: str | None) -> bool:
         """Whether the name was given to another image since the service got its own."""
         if image is None or content_of(image) == before or pinned_name(reference, image) == pinned:
             return False
@@ -329,8 +323,7 @@ class Images:
         self._note_meaning(with_tag(wanted.name), pinned, image)
 
     def volumes(self, reference: str) -> tuple[str, ...]:
-        """The directories for which the image declares volumes. Raises EngineRefused with `is_gone` if it is not here.
-        """
+        """The directories for which the image declares volumes. Raises EngineRefused with `is_gone` if it is not here."""
         return self._known(
             self._volumes, reference, lambda image: tuple(sorted((image.get("Config") or {}).get("Volumes") or ()))
         )
@@ -363,9 +356,7 @@ class Images:
     def _podman_config(self, reference: str) -> dict[str, Any]:
         """Podman only returns the health check of an image through its own API."""
         with self._api.client() as client:
-            answer = client.get(
-                f"{client.base_url}/v4.0.0/libpod/images/{reference}/json", timeout=client.timeout
-            )
+            answer = client.get(f"{client.base_url}/v4.0.0/libpod/images/{reference}/json", timeout=client.timeout)
             found: dict[str, Any] = answer.json()
             return found
 
@@ -408,7 +399,9 @@ class Images:
         latest = {split(tag)[0]: tag for tag in builds}
         for tag in [tag for tag in builds if tag not in latest.values()]:
             image = self._inspect(tag)
-            if image is None or image["Id"] != builds[tag] or (
-                needed_digests.isdisjoint(digests_of(image)) and remove_image(self._api, tag)
+            if (
+                image is None
+                or image["Id"] != builds[tag]
+                or (needed_digests.isdisjoint(digests_of(image)) and remove_image(self._api, tag))
             ):
                 self._records.set_build(tag, None)

@@ -32,9 +32,7 @@ class FolderWatch:
                 self._start()
             if self._file < 0:
                 return
-            watch = self._system.inotify_add_watch(
-                self._file, os.fsencode(folder), _IN_MOVED_TO | _IN_ONLYDIR
-            )
+            watch = self._system.inotify_add_watch(self._file, os.fsencode(folder), _IN_MOVED_TO | _IN_ONLYDIR)
             if watch >= 0:
                 self._calls[watch] = call
 

@@ -63,9 +63,7 @@ def _find(
 ) -> tuple[str, NetworkPlace]:
     # The network of another stack is external, too, but this installation has created it.
     if network.external and name not in agreed.known():
-        raise _Ends(
-            f"it is external, and each host has its own. Use `name: {name}` without `external` instead"
-        )
+        raise _Ends(f"it is external, and each host has its own. Use `name: {name}` without `external` instead")
     if network.driver not in ("", "bridge"):
         raise _Ends(f"the driver {network.driver} does not connect hosts")
     subnets = [one.subnet for one in network.subnets if ":" not in one.subnet]

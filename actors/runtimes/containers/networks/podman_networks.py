@@ -42,9 +42,7 @@ def create_in_podman(
     }
     if _BRIDGE in options:
         body["network_interface"] = options[_BRIDGE]
-    answer = client.post(
-        f"{client.base_url}/v4.0.0/libpod/networks/create", json=body, timeout=client.timeout
-    )
+    answer = client.post(f"{client.base_url}/v4.0.0/libpod/networks/create", json=body, timeout=client.timeout)
     if not answer.ok:
         raise EngineFailure(answer.status_code, f"the network {name}: {answer.json().get('cause', answer.text)}")
 

@@ -498,7 +498,5 @@ def _blocked(hosts: Sequence[str], addresses: SharedAddresses, *, has_user_chain
         f"iptables -I {chain}": [host for host in hosts if ":" not in host],
         "ip6tables -I INPUT": [host for host in hosts if ":" in host],
     }
-    commands = [
-        f"`{rule} -p udp --dport {port} -s {','.join(some)} -j ACCEPT`" for rule, some in rules.items() if some
-    ]
+    commands = [f"`{rule} -p udp --dport {port} -s {','.join(some)} -j ACCEPT`" for rule, some in rules.items() if some]
     return encode(PacketsBlocked(hosts=tuple(hosts), port=port, commands=" and ".join(commands)))

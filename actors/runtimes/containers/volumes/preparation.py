@@ -78,13 +78,9 @@ class VolumePreparation:
                 client.put_archive(helper, _FILES, tar_of_files(_FILES, numbered))
                 [volume] = client.inspect_container(helper)["Mounts"]
             access = "ro" if spec.read_only else "rw"
-            binds = [
-                f"{volume['Source']}/{number}:{file.target}:{access}" for number, file in enumerate(files)
-            ]
+            binds = [f"{volume['Source']}/{number}:{file.target}:{access}" for number, file in enumerate(files)]
             host = body["HostConfig"]
-            yield body | {
-                "HostConfig": host | {"Binds": [*host.get("Binds", ()), *binds], "VolumesFrom": [helper]}
-            }
+            yield body | {"HostConfig": host | {"Binds": [*host.get("Binds", ()), *binds], "VolumesFrom": [helper]}}
 
     @contextmanager
     def _helper(self, settings: dict[str, Any]) -> Iterator[str]:

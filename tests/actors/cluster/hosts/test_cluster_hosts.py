@@ -90,9 +90,7 @@ def test_every_host_answers_and_takes_commands_and_outlives_the_leaders() -> Non
             assert [node["address"] for node in picture["nodes"] if node["accessible"]] == [A, B, C]
             assert picture["leader"] == A
         hosts.kill("a")
-        hosts.until(
-            lambda: hosts.leader("b") not in (None, "node_0") and hosts.leader("b") == hosts.leader("c")
-        )
+        hosts.until(lambda: hosts.leader("b") not in (None, "node_0") and hosts.leader("b") == hosts.leader("c"))
         hosts.until(lambda: placed(hosts, "b") == {"from-a": 6, "from-b": 6, "from-c": 6})
         hosts.start("a")
         hosts.until(lambda: hosts.leader("a") == hosts.leader("b"))
@@ -176,9 +174,7 @@ def test_the_first_host_founds_nothing_again_when_it_has_lost_its_files() -> Non
         hosts.run(3)
         assert hosts.leader("a") is None, "it has no vote, so there is no majority"
         hosts.start("c")
-        hosts.until(
-            lambda: len(hosts.voters("a")) == 3 and hosts.node("a", "node_0").member_state == "FOLLOWER"
-        )
+        hosts.until(lambda: len(hosts.voters("a")) == 3 and hosts.node("a", "node_0").member_state == "FOLLOWER")
         assert placed(hosts, "a") == {"web": 6}
 
 

@@ -72,9 +72,7 @@ def _later_command(monkeypatch: pytest.MonkeyPatch) -> None:
     apply, decode = ClusterMachine.apply, commands.decode
 
     def apply_known(machine: ClusterMachine, index: int, command: bytes) -> Any:
-        assert commands.rules_for(decode(command)) <= machine._node.own_rules, (
-            "an older host cannot apply this"
-        )
+        assert commands.rules_for(decode(command)) <= machine._node.own_rules, "an older host cannot apply this"
         return apply(machine, index, command)
 
     monkeypatch.setattr(ClusterMachine, "apply", apply_known)

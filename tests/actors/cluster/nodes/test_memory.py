@@ -123,9 +123,7 @@ def test_p34_an_isolated_leader_that_is_offered_1_gb_stays_bounded_and_refuses(a
     assert refused["no leader"] == OFFERED // 2
 
 
-@pytest.mark.parametrize(
-    "story", ["front door", pytest.param("front door, 1 GB", marks=pytest.mark.extended)]
-)
+@pytest.mark.parametrize("story", ["front door", pytest.param("front door, 1 GB", marks=pytest.mark.extended)])
 def test_p34_a_front_door_without_a_leader_takes_no_more_than_its_queue_and_refuses(story: str) -> None:
     found = told(story)
     assert QUEUE_BYTES // 2 < found["kept"] <= QUEUE_BYTES

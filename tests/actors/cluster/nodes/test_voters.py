@@ -17,9 +17,7 @@ FIVE = ("a", "b", "c", "d", "e")
 def records(up: str, down: str = "") -> list[NodeRecord]:
     names = sorted(up + down)
     return [
-        NodeRecord(
-            number=i, name=name, host="h", port=i, capacity=1, status="ready" if name in up else "down"
-        )
+        NodeRecord(number=i, name=name, host="h", port=i, capacity=1, status="ready" if name in up else "down")
         for i, name in enumerate(names)
     ]
 
@@ -50,9 +48,7 @@ def test_a_lost_voter_is_replaced_by_a_worker_that_has_caught_up(
     learners: str, up: str, down: str, lost: str, caught_up: str, expected: object
 ) -> None:
     membership = Membership(voters=FIVE, learners=tuple(learners))
-    assert (
-        next_change(membership, records(up, down), tuple(lost), lambda name: name in caught_up, 7) == expected
-    )
+    assert next_change(membership, records(up, down), tuple(lost), lambda name: name in caught_up, 7) == expected
 
 
 def test_a_missing_voter_is_made_of_the_first_learner_that_has_caught_up() -> None:

@@ -21,9 +21,7 @@ def running(hosts: ClusterHosts) -> str:
     """The host whose engine runs the only replica."""
 
     def found() -> list[str]:
-        return [
-            name for name, host in hosts.hosts.items() for one in host.engine.seen() if one.state == "running"
-        ]
+        return [name for name, host in hosts.hosts.items() for one in host.engine.seen() if one.state == "running"]
 
     hosts.until(lambda: len(found()) == 1)
     return found()[0]

@@ -94,9 +94,7 @@ def test_an_update_stops_nothing_before_its_image_is_there(parallelism: int, pul
 
 @pytest.mark.parametrize("order", ["stop-first", "start-first"])
 @pytest.mark.parametrize(("action", "state"), [("pause", "paused"), ("rollback", "rollback_completed")])
-def test_an_update_to_an_image_that_does_not_exist_fails_and_stops_nothing(
-    order: str, action: str, state: str
-) -> None:
+def test_an_update_to_an_image_that_does_not_exist_fails_and_stops_nothing(order: str, action: str, state: str) -> None:
     with EngineYard() as yard:
         yard.serve(image="web:1", replicas=2)
         yard.until_running(2)
@@ -213,9 +211,7 @@ def test_a_check_that_does_not_work_is_reported_and_ignored(problem: str) -> Non
         yard.run(300)
         assert yard.running_ids() == before
         assert shown(yard, "shop_web")["running"] == 1
-        assert (
-            shown(yard, "shop_web")["reason"] == f"its health check does not work, and is ignored: {problem}"
-        )
+        assert shown(yard, "shop_web")["reason"] == f"its health check does not work, and is ignored: {problem}"
 
 
 def test_service_started_does_not_wait_for_health() -> None:

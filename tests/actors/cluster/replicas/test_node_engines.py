@@ -1,6 +1,5 @@
 """Nodes with a container engine of their own, on simulated engines."""
 
-
 import pytest
 from engine_yard import EngineYard, TwoEngines
 

@@ -40,9 +40,7 @@ class Database(EngineYard):
             now_ns = self.system.now_ns
             self.engine.advance(now_ns)
             writers = [
-                writer
-                for writer, until in self.engine.volumes.named["data"].written_ns.items()
-                if until == now_ns
+                writer for writer, until in self.engine.volumes.named["data"].written_ns.items() if until == now_ns
             ]
             assert len(writers) <= 1, writers
             return bool(holds())

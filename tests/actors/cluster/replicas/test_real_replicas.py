@@ -173,9 +173,7 @@ def test_every_report_says_what_the_node_runs_so_that_its_containers_are_not_giv
     observed = []
     with EngineYard() as yard:
         yard.system.observers.append(
-            lambda name, message: (
-                observed.append(message.observed) if isinstance(message, AgentReport) else None
-            )
+            lambda name, message: observed.append(message.observed) if isinstance(message, AgentReport) else None
         )
         yard.serve(replicas=3)
         yard.until_running(3)
@@ -316,8 +314,10 @@ def test_the_last_output_of_a_crashed_replica_can_be_read_after_it_was_replaced(
         yard.until(lambda: len(output(yard, "web")) == 3)
         (successor,) = [one.key.task for one in yard.engine.seen()]
         assert output(yard, "web") == [
-            (crashed.task, "started"), (crashed.task, "out of memory"), (successor, "started")
-        ]  # fmt: skip
+            (crashed.task, "started"),
+            (crashed.task, "out of memory"),
+            (successor, "started"),
+        ]
 
 
 def test_the_output_of_a_finished_job_can_be_read_as_long_as_the_job_exists() -> None:

@@ -214,9 +214,7 @@ def test_a_temporary_service_ends_with_its_channel() -> None:
 
 @pytest.mark.release("long-tests")
 @pytest.mark.parametrize("ends", ["runs", "has ended", "cannot start"])
-def test_a_temporary_service_without_a_client_is_removed_in_the_end(
-    ends: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_temporary_service_without_a_client_is_removed_in_the_end(ends: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(temporary_services, "LONGEST_S", 60)
     with EngineYard() as yard:
         yard.serve(placement={"constraints": ["node.labels.disk == ssd"]} if ends == "cannot start" else {})

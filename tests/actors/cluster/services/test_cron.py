@@ -50,8 +50,12 @@ def test_a_run_begins_when_it_is_due_and_the_answer_says_when_that_is(yard: Yard
     assert (made["replicas"], made["placed"], made["pending"]) == (0, 0, 0)
     yard.run(59)
     assert service(yard)["cron"] == {
-        "next_run": "2026-01-01T01:01:00+01:00", "last_run": None, "runs": 0, "left_out": 0, "missed": 0,
-    }  # fmt: skip
+        "next_run": "2026-01-01T01:01:00+01:00",
+        "last_run": None,
+        "runs": 0,
+        "left_out": 0,
+        "missed": 0,
+    }
     yard.run(4)
     shown = service(yard)
     assert shown["cron"]["next_run"] == "2026-01-01T01:02:00+01:00"

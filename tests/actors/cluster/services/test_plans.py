@@ -176,9 +176,7 @@ def test_without_a_leader_there_is_no_plan(yard: Yard):
         plan(yard, drain=["node_0"])
 
 
-def test_a_copy_for_a_backup_is_kept_as_long_as_somebody_reads_it(
-    yard: Yard, monkeypatch: pytest.MonkeyPatch
-):
+def test_a_copy_for_a_backup_is_kept_as_long_as_somebody_reads_it(yard: Yard, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(copies, "KEEP_S", 2.0)
     first = yard.ask(CopyState())
     rest = CopyState(version=first["version"], offset=10)

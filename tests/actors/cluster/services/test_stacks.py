@@ -148,9 +148,7 @@ def test_managers_are_the_nodes_that_vote_and_workers_the_others():
 @pytest.mark.slow
 def test_a_service_that_left_the_document_is_removed_with_the_same_entry(yard: Yard):
     first = deploy(yard)
-    made = deploy(
-        yard, {"services": {"web": {"image": "shop:1", "deploy": {"replicas": 4}}}}, first["version"]
-    )
+    made = deploy(yard, {"services": {"web": {"image": "shop:1", "deploy": {"replicas": 4}}}}, first["version"])
     assert [service["name"] for service in made["services"]] == ["shop_web"]
     with pytest.raises(StaleVersion):
         deploy(yard, version=first["version"])
@@ -200,9 +198,7 @@ def test_a_mistake_in_a_compose_document_is_reported_with_its_path(yard: Yard):
         deploy(yard, {"services": {"web": {"deploy": {"replica": 3}}}})
     assert caught.value.path == "$.services.web.deploy.replica"
     with pytest.raises(InvalidRequest) as caught:
-        yard.ask(
-            DescribePlan(body={"stack": {"name": "shop", "document": {"services": {"web": {"imag": ""}}}}})
-        )
+        yard.ask(DescribePlan(body={"stack": {"name": "shop", "document": {"services": {"web": {"imag": ""}}}}}))
     assert caught.value.path == "$.stack.document.services.web.imag"
 
 
@@ -221,9 +217,7 @@ def test_a_stack_is_planned_before_it_is_deployed_on_either_clock(clock):
         yard.until(lambda: yard.ask(DescribeStack(stack="shop"))["placed"] == 5)
         for service in planned["services"]:
             shown = yard.ask(DescribeService(service=service["name"]))
-            assert shown["load_distribution"] == {
-                node: one["starts"] for node, one in service["nodes"].items()
-            }
+            assert shown["load_distribution"] == {node: one["starts"] for node, one in service["nodes"].items()}
 
         less = {"services": {"web": SHOP["services"]["web"] | {"depends_on": []}}}
         planned = yard.ask(DescribePlan(body={"stack": {"name": "shop", "document": less}}))

@@ -106,9 +106,7 @@ def test_replicas_that_wait_for_a_label_name_it() -> None:
 def test_problems_of_another_cluster_are_one_sentence() -> None:
     with Yard(nodes=3) as yard:
         yard.run(2)
-        yard.system.ask(
-            ORCHESTRATOR, CreateClusterRequest(cluster="big", nodes=(AddNodeRequest(),)), timeout_s=10
-        )
+        yard.system.ask(ORCHESTRATOR, CreateClusterRequest(cluster="big", nodes=(AddNodeRequest(),)), timeout_s=10)
         yard.run(2)
         yard.ask(ChangeService(service="db", body={"replicas": 2, "reservations": {"gpus": 1}}), to="big")
         yard.run(1)

@@ -62,6 +62,5 @@ def test_after_an_upgrade_a_user_decides_between_copies(is_running: bool) -> Non
         deploy(hosts, first, 1)
         hosts.until(lambda: problem(hosts)["kind"] == "" and running(hosts) == [first])
         assert all(
-            hosts.hosts[name].engine.volumes.named["shop_data"].contains(before)
-            for name, before in data.items()
+            hosts.hosts[name].engine.volumes.named["shop_data"].contains(before) for name, before in data.items()
         )

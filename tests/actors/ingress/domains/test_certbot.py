@@ -280,7 +280,7 @@ Content-Type: application/problem+json
 def test_a_refusal_that_certbot_only_logs_is_told(certbot: Certbot, tmp_path: Path, header: str, advice: str) -> None:
     (tmp_path / "log").write_text(LOGGED_REFUSAL.format(header=header))
     logs = tmp_path / "data/.domains/certbot/logs"
-    crash = "echo Saving debug log; echo \"AttributeError: can't set attribute\"; exit 1"
+    crash = 'echo Saving debug log; echo "AttributeError: can\'t set attribute"; exit 1'
     install(tmp_path, f"mkdir -p {logs}; cp {tmp_path}/log {logs}/letsencrypt.log; {crash}")
     told = obtained(certbot, NOW_S).problems["shop.example.com"]
     assert f"the certificate authority says: too many new orders; {advice}" in told

@@ -37,9 +37,9 @@ pytestmark = [
         shutil.which("haproxy", path="/usr/sbin:" + os.environ["PATH"]) is None, reason="apt-get install haproxy"
     ),
 ]
-ODD = "it's \"50%\" #1: $HOME \\ %[src] ü"
+ODD = 'it\'s "50%" #1: $HOME \\ %[src] ü'
 LONG = 'a long password with "#%ü'
-URL = "https://b.test/it's\"50%25\"%[src]$HOME\\?a=b#top"
+URL = 'https://b.test/it\'s"50%25"%[src]$HOME\\?a=b#top'
 BALANCER, OFFICE = "127.0.0.9", "127.0.1.7"
 # The hashes are from crypt(3) for `sesame`, and from `openssl passwd -apr1` for LONG.
 LOGINS = [

@@ -16,10 +16,7 @@ FREE = published(REPLICA)
 
 def offer(gate: Gate | None, *ports: PublishedPort, number: int = 0) -> OfferPorts:
     """All of these ports are open, with this number unless it is fixed."""
-    statuses = [
-        PortStatus(cluster=port.cluster, service=port.service, port=port.port, number=number)
-        for port in ports
-    ]
+    statuses = [PortStatus(cluster=port.cluster, service=port.service, port=port.port, number=number) for port in ports]
     return offer_of("", ports, ProxyState(ports=tuple(statuses), gate=gate))
 
 
@@ -99,9 +96,7 @@ def test_a_port_without_a_fixed_number_gets_that_of_the_first_host_with_replicas
     elsewhere.hear("b", offer(B, FREE), 0)
     assert join(elsewhere, "b", 0) == (), "host b has not chosen yet"
     elsewhere.hear("b", offer(B, FREE, number=30_005), 0)
-    assert join(elsewhere, "b", 0) == (
-        msgspec.structs.replace(FREE, backends=(), elsewhere=(B,), number=30_005),
-    )
+    assert join(elsewhere, "b", 0) == (msgspec.structs.replace(FREE, backends=(), elsewhere=(B,), number=30_005),)
     assert join(elsewhere, "b", 0, FREE)[0].number == 30_005
 
 

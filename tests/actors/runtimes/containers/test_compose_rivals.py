@@ -12,8 +12,10 @@ OF_COMPOSE = {
     "Created": 0,
     "State": "running",
     "NetworkSettings": {"Networks": {}},
-    "Labels": {f"com.docker.compose.{name}": value for name, value in
-               {"project": "shop", "service": "db", "oneoff": "False"}.items()},
+    "Labels": {
+        f"com.docker.compose.{name}": value
+        for name, value in {"project": "shop", "service": "db", "oneoff": "False"}.items()
+    },
 }
 
 

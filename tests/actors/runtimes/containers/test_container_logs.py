@@ -25,9 +25,7 @@ def stored(*lines: str | tuple[str, bool]) -> list[tuple[int, bytes]]:
 
 
 def timed(pieces: list[tuple[int, bytes]]) -> list[tuple[int, bytes]]:
-    return [
-        (stream, b"2026-01-01T00:00:00.%09dZ " % i + piece) for i, (stream, piece) in enumerate(pieces, 1)
-    ]
+    return [(stream, b"2026-01-01T00:00:00.%09dZ " % i + piece) for i, (stream, piece) in enumerate(pieces, 1)]
 
 
 def framed(pieces: list[tuple[int, bytes]]) -> bytes:
@@ -39,9 +37,7 @@ def read(
 ) -> list[str]:
     def answer(asked: Asked) -> tuple[int, bytes]:
         count = asked.query["tail"]
-        return 200, framed(
-            pieces if count == "all" else pieces[-int(count) :]
-        ) if content is None else content
+        return 200, framed(pieces if count == "all" else pieces[-int(count) :]) if content is None else content
 
     with FakeEngine(tmp_path) as engine:
         runtime = engine.runtime()

@@ -10,8 +10,11 @@ from raftyard.actors.runtimes.containers.usage import _measured, _Sample, _sampl
     [
         ("cpuacct", {"cpuacct.usage": "7000\n"}, _Sample(7000, None)),
         ("", {"cpu.stat": "usage_usec 7\n"}, _Sample(7000, None)),
-        ("", {"cpu.stat": "usage_usec 7\n", "memory.current": "90\n", "memory.stat": "inactive_file 20\n"},
-         _Sample(7000, 70)),
+        (
+            "",
+            {"cpu.stat": "usage_usec 7\n", "memory.current": "90\n", "memory.stat": "inactive_file 20\n"},
+            _Sample(7000, 70),
+        ),
     ],
 )
 def test_cpu_is_read_from_a_cgroup_with_or_without_memory(tmp_path, controller, files, sample):

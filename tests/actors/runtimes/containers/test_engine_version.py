@@ -31,9 +31,7 @@ def test_an_engine_that_is_too_old_is_refused_by_name(tmp_path: Path) -> None:
     with socketserver.UnixStreamServer(path, OldEngine) as engine:
         Thread(target=engine.handle_request).start()
         with (
-            pytest.raises(
-                EngineRefused, match=r"Docker/19\.03\.15 \(linux\); Docker 20\.10 or Podman 4\.3 is needed"
-            ),
+            pytest.raises(EngineRefused, match=r"Docker/19\.03\.15 \(linux\); Docker 20\.10 or Podman 4\.3 is needed"),
             EngineApi(f"unix://{path}").client(),
         ):
             pass

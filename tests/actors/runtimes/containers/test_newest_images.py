@@ -172,9 +172,7 @@ def test_an_unnamed_image_that_the_user_built_stays_as_it_would_without_raftyard
     assert machine.store.contents() == ({"two"} if machine.store.has_containerd_store else {"one", "two"})
 
 
-def test_with_the_policy_always_the_registry_says_which_image_is_newest(
-    machine: Machine, registry: Registry
-) -> None:
+def test_with_the_policy_always_the_registry_says_which_image_is_newest(machine: Machine, registry: Registry) -> None:
     pinned = machine.pin(APP)
     assert machine.newest(pinned, pull_policy="always") == pinned
     registry.images[APP] = "two"
@@ -213,9 +211,7 @@ def test_a_name_that_the_user_removed_is_pulled_again(machine: Machine, registry
     assert machine.newest(pinned) == f"registry.example/app@{digest('two')}"
 
 
-def test_an_outdated_name_on_another_machine_is_not_newer(
-    machine: Machine, other: Machine, registry: Registry
-) -> None:
+def test_an_outdated_name_on_another_machine_is_not_newer(machine: Machine, other: Machine, registry: Registry) -> None:
     other.store.give_name(APP, "outdated")
     pinned = machine.pin(APP)
     assert other.pin(pinned, APP, pinned) == pinned
@@ -257,9 +253,7 @@ def test_while_the_registry_is_unavailable_only_local_images_count_as_newer(
     assert machine.newest(pinned, pull_policy="always") != pinned
 
 
-def test_an_image_that_exists_only_on_this_machine_needs_no_registry(
-    tmp_path: Path, registry: Registry
-) -> None:
+def test_an_image_that_exists_only_on_this_machine_needs_no_registry(tmp_path: Path, registry: Registry) -> None:
     machine = Machine("classic", tmp_path, registry)
     machine.store.build("own:1", "one")
     pinned = machine.pin("own:1")

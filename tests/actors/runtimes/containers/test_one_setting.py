@@ -32,9 +32,7 @@ FILES = {
         "worker": {"privileged": True, "volumes": [SOCKET]},
         "web": {"volumes": ["/home/me/app/Caddyfile:/etc/caddy/Caddyfile"]},
     },
-    "a browser without its sandbox": {
-        "web": {"cap_add": ["SYS_ADMIN"], "volumes": ["/home/me/app/storage:/storage"]}
-    },
+    "a browser without its sandbox": {"web": {"cap_add": ["SYS_ADMIN"], "volumes": ["/home/me/app/storage:/storage"]}},
     "the whole machine": {"monitor": {"volumes": ["/:/rootfs:ro", "/var/run:/var/run:ro"]}},
     "commands after the start": {
         "storage": {"post_start": [{"command": "mc mb a"}], "volumes": ["/home/me/app/minio:/data"]}

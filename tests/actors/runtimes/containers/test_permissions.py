@@ -66,9 +66,9 @@ def test_a_granted_link_may_only_move_to_the_next_version(tmp_path: Path) -> Non
 def test_a_placeholder_stands_for_one_name(tmp_path: Path) -> None:
     grant(tmp_path, tmp_path / "data/{{.Task.Slot}}")
 
-    assert [
-        name for name in ("2", "..", "2/x") if not refusal(tmp_path, volumes=bind(tmp_path / "data" / name))
-    ] == ["2"]
+    assert [name for name in ("2", "..", "2/x") if not refusal(tmp_path, volumes=bind(tmp_path / "data" / name))] == [
+        "2"
+    ]
 
 
 def test_a_damaged_file_only_stops_the_services_that_need_it(tmp_path: Path) -> None:

@@ -45,9 +45,7 @@ def test_gpus_are_requested_as_each_engine_reads_it(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_what_podman_would_ignore_is_refused(
-    tmp_path: Path, version: str, asked: dict[str, Any], reason: str
-) -> None:
+def test_what_podman_would_ignore_is_refused(tmp_path: Path, version: str, asked: dict[str, Any], reason: str) -> None:
     with FakeEngine(tmp_path, podman=version) as engine:
         with pytest.raises(EngineRefused, match=reason):
             engine.runtime(Policy(privileged=True)).create(wanted(**asked))
@@ -96,9 +94,7 @@ def test_a_volume_that_another_replica_has_just_created_is_used(tmp_path: Path) 
         assert engine.runtime().create(wanted(volumes=(Mount(source="data", target="/data"),)))
 
 
-@pytest.mark.parametrize(
-    "auths", [{}, {"other.example": {"auth": "dTpw"}}, {"private.example": {"auth": "dTpw"}}]
-)
+@pytest.mark.parametrize("auths", [{}, {"other.example": {"auth": "dTpw"}}, {"private.example": {"auth": "dTpw"}}])
 def test_credentials_are_only_sent_if_there_are_some(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, auths: dict[str, Any]
 ) -> None:

@@ -112,9 +112,7 @@ def ask(client: str, name: str, kind: int = 1, names: Names | None = None, elsew
 
 def test_parts_of_hosts_and_networks_do_not_overlap() -> None:
     places = [
-        NetworkPlace(range="10.64.0.0/10", network=network, me=me)
-        for network in (0, 1, 127)
-        for me in (1, 2, 62)
+        NetworkPlace(range="10.64.0.0/10", network=network, me=me) for network in (0, 1, 127) for me in (1, 2, 62)
     ]
     pools = [place.ipam()["Config"][0]["IPRange"] for place in places]
     assert len(set(pools)) == len(places) == len({place.connector for place in places})
@@ -124,9 +122,7 @@ def test_parts_of_hosts_and_networks_do_not_overlap() -> None:
 
 
 def test_hosts_share_a_given_subnet_except_for_its_first_and_last_addresses() -> None:
-    places = [
-        NetworkPlace(range="10.64.0.0/10", network=0, me=me, given="172.28.5.0/24") for me in range(1, 16)
-    ]
+    places = [NetworkPlace(range="10.64.0.0/10", network=0, me=me, given="172.28.5.0/24") for me in range(1, 16)]
     given = [Subnet(subnet="172.28.5.0/24", gateway="172.28.5.9")]
     pools = [place.ipam(given)["Config"][0] for place in places[:14]]
     assert [pool["IPRange"] for pool in pools] == [f"172.28.5.{16 * me}/28" for me in range(1, 15)]
@@ -147,9 +143,7 @@ def test_hosts_share_a_given_subnet_except_for_its_first_and_last_addresses() ->
         ),
         (Network(subnets=(Subnet(subnet="10.1.0.0/30"),)), "Use a larger subnet"),
         (
-            Network(
-                internal=True, driver="bridge", driver_opts={"a": "b"}, subnets=(Subnet(subnet="fd00::/64"),)
-            ),
+            Network(internal=True, driver="bridge", driver_opts={"a": "b"}, subnets=(Subnet(subnet="fd00::/64"),)),
             "",
         ),
     ],
@@ -199,9 +193,7 @@ WEB = {
     "State": "running",
     "Labels": labels_of(wanted())
     | {NAMES: msgspec.json.encode(ReplicaNames(networks={"shop_back": ["web"]})).decode()},
-    "NetworkSettings": {
-        "Networks": {"shop_back": {"IPAddress": "172.28.5.16", "MacAddress": "02:42:ac:1c:05:10"}}
-    },
+    "NetworkSettings": {"Networks": {"shop_back": {"IPAddress": "172.28.5.16", "MacAddress": "02:42:ac:1c:05:10"}}},
 }
 
 
@@ -291,9 +283,7 @@ def test_the_engine_knows_new_replicas_while_older_ones_do_not_ask_the_connector
     assert "Restart shop_web, in a project with" in networks.without_addresses(newer)
 
 
-def test_the_connector_learns_at_once_that_a_network_has_left(
-    told: list[Any], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_connector_learns_at_once_that_a_network_has_left(told: list[Any], monkeypatch: pytest.MonkeyPatch) -> None:
     """It would not connect the same network again otherwise."""
     monkeypatch.setattr(ConnectorContainer, "leave", lambda self, name: self.ports.discard(name))
     networks = SpanningNetworks(Engine(), "home")  # type: ignore[arg-type]

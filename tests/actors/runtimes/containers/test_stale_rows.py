@@ -11,13 +11,16 @@ def test_a_container_that_the_list_shows_as_exited_is_running_if_it_says_so(tmp_
         runtime = engine.runtime()
         id = runtime.create(wanted())
         engine.set_state(id, "exited")
-        engine.answers[f"GET /containers/{id}/json"] = 200, {
-            "State": {"Running": True, "Health": {"Status": "starting"}},
-            "NetworkSettings": {
-                "Networks": {"shop_default": {"IPAddress": "172.18.0.2"}},
-                "Ports": {"80/tcp": [{"HostPort": "8080"}], "81/tcp": None},
+        engine.answers[f"GET /containers/{id}/json"] = (
+            200,
+            {
+                "State": {"Running": True, "Health": {"Status": "starting"}},
+                "NetworkSettings": {
+                    "Networks": {"shop_default": {"IPAddress": "172.18.0.2"}},
+                    "Ports": {"80/tcp": [{"HostPort": "8080"}], "81/tcp": None},
+                },
             },
-        }
+        )
         [replica] = runtime.list_replicas()
     assert (replica.state, replica.address, replica.engine_health) == ("running", "172.18.0.2", "failing")
     assert 8080 in runtime.published_ports()
