@@ -67,7 +67,7 @@ class _Reconcile(Message, frozen=True, kw_only=True, gc=False):
 
 
 class Node(Member):
-    """A node of a cluster. `first_nodes` are those with which the cluster was created; its first leader records them."""
+    """A node of a cluster. `first_nodes` are the cluster's original nodes, which its first leader records."""
 
     def __init__(
         self,

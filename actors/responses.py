@@ -407,7 +407,7 @@ class EarlierSpec(VersionOutcome):
 
 
 class Waiting(TypedDict):
-    """Why replicas wait: the number of nodes for each reason and the reason of each node, or what else they wait for."""
+    """Why replicas wait: each node's reason and the number of nodes per reason, or what else they wait for."""
 
     replicas: int
     summary: str

@@ -243,7 +243,7 @@ class _Listener(TcpWSGIServer):  # type: ignore[misc]
             self.task_dispatcher.add_task(task)
 
     def pull_trigger(self) -> None:
-        """Waitress wakes the loop after each response. Our connections only do so if they need something (Loop.check)."""
+        """Waitress wakes the loop after each response. Our connections only wake it when needed (Loop.check)."""
 
     def drain(self) -> None:
         """Accept connections that the system has already established, stop listening, and let all of them finish."""

@@ -158,7 +158,7 @@ def check_machine(machine: object) -> None:
 
 
 def check_maker(make: object) -> None:
-    """Raises InvalidRequest if the argument cannot create a state machine, as far as this is known before calling it."""
+    """Raise InvalidRequest if the argument cannot create a state machine. This does not call the argument."""
     if not callable(make):
         raise InvalidRequest("the state machine is an instance", hint="pass its class, or a function that creates one")
     if isinstance(make, type):

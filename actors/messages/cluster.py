@@ -206,7 +206,7 @@ class AskClusters(Message, frozen=True, kw_only=True, gc=False):
 
 
 class AskHealth(Message, frozen=True, kw_only=True, gc=False):
-    """From one front door to another on the same host: the health of its cluster alone, as the value of a `NodeAnswer`."""
+    """Asks another front door on the same host for the health of its own cluster. The answer is a `NodeAnswer`."""
 
     ref: int
     reply_to: str

@@ -41,11 +41,11 @@ LINK_S = 2.0
 
 
 class WhoFailed(Message, frozen=True, kw_only=True, gc=False):
-    """To a Group: which members do not take part because their storage failed. The answer is a dict with the reasons."""
+    """Asks a Group which members are inactive because their storage failed. The answer is a dict with the reasons."""
 
 
 class ShowSamples(Message, frozen=True, kw_only=True, gc=False):
-    """To a Group: some of the commands, and some of the queries, that it has received. The answer is a pair of tuples."""
+    """Asks a Group for samples of the commands and queries that it has received. The answer is a pair of tuples."""
 
 
 class ControlLink(Message, frozen=True, kw_only=True, gc=False):

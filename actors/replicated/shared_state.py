@@ -94,7 +94,7 @@ class SharedState:
         return False
 
     def read(self, query: list[str]) -> Any:
-        """get, NAME, KEY: the value in a list, which is empty if there is none; items, size, holder and waiting, NAME."""
+        """`get NAME KEY` returns a list with the value, or an empty list. The other queries only take a NAME."""
         match query:
             case ["get", name, key]:
                 found = self._dictionaries.get(name, {})

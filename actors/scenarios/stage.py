@@ -310,7 +310,7 @@ class Stage(Targets):
         return made
 
     def forget(self, node: str) -> None:
-        """A node has left, so its faults and those of its links have ended. A new one with its name has none of them."""
+        """End the faults of a node that has left, and of its links. A new node with its name starts without them."""
 
     def new_number(self) -> int:
         self._count += 1

@@ -42,7 +42,7 @@ stop."""
 
 
 class _Choice(msgspec.Struct, frozen=True):
-    """The tasks that have to stop for one replica on the node. `rank` orders the choices, and the lowest is the best."""
+    """The tasks that must stop to make room for one replica on the node. The lowest `rank` is the best choice."""
 
     node: int
     victims: tuple[int, ...]

@@ -232,7 +232,7 @@ def _end_of(start: int, data: bytes) -> int:
 
 
 def _replay(records: Sequence[bytes], storage: MemoryStorage | None = None) -> MemoryStorage:
-    """The combined effect of records, starting with the first one in a file, or with that of the records before them."""
+    """The combined effect of records, either from the start of a file or on top of the earlier records' effect."""
     for record in records:
         if storage is None:
             storage = MemoryStorage(_RESTORED.decode(record[1:]))

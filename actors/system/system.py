@@ -512,7 +512,7 @@ class System(Supervision):
         self._wake(cell)
 
     def _post_ask(self, name: str, message: Any) -> Promise:
-        """Queue a message from outside of actors, whose answer resolves the promise. Raises NoSuchActor, MailboxFull."""
+        """Queue a message from outside the actors. Its answer resolves the promise. Raises NoSuchActor, MailboxFull."""
         self._refuse_if_closed()
         cell = self._cells.get(name)
         if cell is None:

@@ -76,7 +76,7 @@ class EncryptedSocket:
 
 
 def _translate(error: ssl.SSLError) -> NoReturn:
-    """Raise what an ordinary socket would. A client that rejects the certificate disconnects, which is no error here."""
+    """Raise what an ordinary socket would. A client that rejects the certificate just disconnects."""
     if isinstance(error, ssl.SSLWantReadError | ssl.SSLWantWriteError):
         raise BlockingIOError(errno.EWOULDBLOCK, "not yet") from None
     raise ConnectionResetError(errno.ECONNRESET, str(error)) from None

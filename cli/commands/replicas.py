@@ -1,4 +1,4 @@
-"""`raftyard replicas`: the containers and processes on this machine, including those of servers that no longer exist."""
+"""`raftyard replicas`: the containers and processes on this machine, even if their server no longer exists."""
 
 from __future__ import annotations
 

@@ -103,7 +103,7 @@ class ProxyProcess:
         self._wanted_gate, self._admitted = Gate(host=host, port=port, key=key, certificate=certificate), hosts
 
     def recall(self) -> str | None:
-        """See Proxy.recall. The key stays the same, too, because hosts without their server would not learn a new one."""
+        """See Proxy.recall. The key stays too, because hosts whose server is down would not learn a new one."""
         if not self._reach(may_start=False):
             return None
         try:
@@ -343,7 +343,7 @@ class ProxyProcess:
         return ""
 
     def _replace(self, ports: tuple[PublishedPort, ...]) -> None:
-        """Start a proxy that takes over the ports of the current one, without disconnecting clients. Raises ProxyAway."""
+        """Start a proxy that takes over the current proxy's ports without disconnecting clients. Raises ProxyAway."""
         from .handover import open_remaining, take_listeners  # Only now, because it loads most of the proxy.
 
         assert self._control is not None

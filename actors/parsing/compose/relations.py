@@ -67,7 +67,7 @@ class Relations:
         return {name: tuple(aliases) for name, aliases in found.items()}
 
     def depends_on(self, name: str) -> dict[str, str]:
-        """The services for which one waits: those in `depends_on`, and those whose links, volumes or network it uses."""
+        """The services that a service waits for: through `depends_on`, links, `volumes_from` or a shared network."""
         found = dict(self._stated(self._services[name].get("depends_on") or {}, f"$.services.{name}.depends_on"))
         for other, _ in (*self._links(name), *self._volumes_from(name), *self._shared_namespaces(name)):
             found.setdefault(f"{self._stack}_{other}", "started")

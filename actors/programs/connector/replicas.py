@@ -113,7 +113,7 @@ def fittest(found: Iterable[Member]) -> list[Member]:
 
 
 def nearest(found: Iterable[Member]) -> list[Member]:
-    """The fittest ones on this host, or else those on others. Those that are cut off only count if there is no other."""
+    """The healthiest replicas on this host, or else on other hosts. Unreachable replicas are the last resort."""
     candidates = fittest(found)
     candidates = [one for one in candidates if not one.replica.get("cut_off")] or candidates
     return [one for one in candidates if one.is_here] or candidates

@@ -326,7 +326,7 @@ class Side:
             other._take_no_more()
 
     def _copy_instead(self, error: OSError) -> None:
-        """Too many open files: copy data for some time. If the system does not support splice, it is not tried again."""
+        """With too many open files, copy data for a while. If the system lacks splice, never try it again."""
         self.streak = 0
         if error.errno == errno.EINVAL:
             self.connection.shared.pipes.can_splice = False

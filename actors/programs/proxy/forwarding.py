@@ -55,7 +55,7 @@ def verified(key: str, datagram: bytes) -> bytes | None:
 
 
 class Forwarded:
-    """A client that another host has forwarded. Only replicas of this host may serve it, so it never moves in circles."""
+    """A client that another host has forwarded. Only this host's replicas may serve it, which prevents loops."""
 
     introduction = b""
     """Its original address in the format of the PROXY protocol."""

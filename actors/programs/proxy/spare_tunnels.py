@@ -29,7 +29,7 @@ class SpareTunnels:
         """Those that this host has opened, by the certificate of the other."""
 
     def keep(self, tunnel: Tunnel, to: str = "", asked: Asked | None = None) -> None:
-        """Its client has closed it. Either it leads `to` another host, or that host sends the next client, for `asked`."""
+        """Keep a tunnel that its client has closed. It leads `to` another host, or awaits a client for `asked`."""
         if len(self._all) < self._limit and _end(tunnel):
             spare = _Spare(self, tunnel, to, asked)
             self._all[spare] = None

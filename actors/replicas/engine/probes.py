@@ -1,4 +1,4 @@
-"""Health checks from outside of a replica, by an HTTP request or a TCP connection. They are the same for all engines."""
+"""Health checks from outside a replica, by HTTP request or TCP connection. They are the same for all engines."""
 
 from __future__ import annotations
 

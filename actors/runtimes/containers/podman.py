@@ -58,7 +58,7 @@ def _gpus(request: dict[str, Any], version: str) -> dict[str, Any]:
 
 
 def _log_size(options: dict[str, str]) -> dict[str, str]:
-    """Podman has a single file, beside which `logs/podman.py` keeps the previous one. Both have half of the total size."""
+    """Podman has one log file, and `logs/podman.py` keeps the previous one. Each gets half of the total size."""
     size_mib, files = int(options["max-size"].removesuffix("m")), int(options["max-file"])
     return {"max-size": f"{size_mib * files * 512}k"}
 

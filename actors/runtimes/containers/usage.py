@@ -1,4 +1,4 @@
-"""Measures what containers use. The engine needs 15 ms of CPU time for each container, and reading its cgroup 0.1 ms."""
+"""Measures what containers use. Asking the engine costs 15 ms of CPU time per container; reading a cgroup, 0.1 ms."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The invariants of Raft after every step of every member (raft/invariants.py), and equal states after equal entries."""
+"""Checks Raft's invariants (raft/invariants.py) after every step, and that equal entries give equal states."""
 
 from __future__ import annotations
 

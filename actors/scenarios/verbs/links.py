@@ -18,7 +18,7 @@ from ..stage import CLUSTER, Fault, Stage, released
 
 
 class LinkVerbs(Stage):
-    """Faults of links: "a-b" means both directions, "a->b" one, a target alone all of its links, and "all" all links."""
+    """Faults of links: "a-b" means both directions, "a->b" one, a single target all its links, and "all" every link."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)

@@ -183,7 +183,7 @@ class ServiceVerbs(Stage):
         self._roll_out("resume_update", services, lambda name: ResumeUpdate(service=name), None)
 
     def run_now(self, services: str | list[str]) -> None:
-        """Start a run of cron services, regardless of their schedules. Raises StepFailed if this is not possible now."""
+        """Start a run of cron services, regardless of their schedules. Raises StepFailed if that is impossible now."""
         names, change = _listed(services), StepChange(self, "run_now", None)
         for name in names:
             change.ask(RunService(service=name), name, ONCE)

@@ -163,7 +163,7 @@ class Loads:
                 self._used[metric] = self._used[metric] + units * counts
 
     def after(self, service: str, needs: Needs, node: int, count: int) -> int:
-        """The percentage for one node after adding replicas of a service, or removing them if the number is negative."""
+        """A node's percentage after adding replicas of a service, or removing them if the number is negative."""
         expected = self._measured.expected(service, needs)
         level = max(
             (

@@ -265,7 +265,7 @@ def _brief(spec: ServiceSpec) -> ServiceSpec:
 
 
 def _flat(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    """(path, value) of all fields including default values. A list is a single value, except for secrets and configs."""
+    """(path, value) of all fields, including defaults. A list is a single value, except for secrets and configs."""
     if path in ("secrets", "configs"):
         yield from [(f"{path}.{file.target}", msgspec.to_builtins(file)) for file in value]
         return

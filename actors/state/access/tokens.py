@@ -1,4 +1,4 @@
-"""The tokens with which people and programs use the clusters: what each may do, and until when. Only cluster 0 has any."""
+"""Access tokens of people and programs: what each may do, and until when. Only cluster 0 stores tokens."""
 
 from __future__ import annotations
 

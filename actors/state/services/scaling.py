@@ -1,4 +1,4 @@
-"""The number of replicas of an autoscaled service: initially the user's number, then the one determined by its usage."""
+"""The number of replicas of an autoscaled service, which starts as the user's number and then follows its usage."""
 
 from __future__ import annotations
 

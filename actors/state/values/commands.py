@@ -624,7 +624,7 @@ class ReportNodes(msgspec.Struct, frozen=True, kw_only=True, array_like=True, ta
 
 
 class Ended(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """Why a task has ended, in readable form. `reason` contains the last lines of its output, up to 1,000 characters."""
+    """Why a task has ended, in readable form. `reason` has the last lines of its output, up to 1,000 characters."""
 
     task: int
     exit_code: int | None = None

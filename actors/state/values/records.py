@@ -1,4 +1,4 @@
-"""The answers about the replicated state in plain values: nodes, services, tasks, calls, and the results of commands."""
+"""Answers about the replicated state, as plain values: nodes, services, tasks, calls and the results of commands."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ DOCKER_HUB = "docker.io"
 
 
 class RegistryLogin(msgspec.Struct, frozen=True, kw_only=True):
-    """The credentials for a registry, which is a host, perhaps with a port. `index` is the log entry that stored them."""
+    """The credentials for a registry (a host, perhaps with a port). `index` is the log entry that stored them."""
 
     registry: str
     username: str

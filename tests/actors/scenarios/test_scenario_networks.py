@@ -1,4 +1,4 @@
-"""Broken paths, connectors, resolvers and firewalls of simulated hosts are named, and visitors are routed around them."""
+"""Simulated hosts report broken paths, connectors, resolvers and firewalls, and route visitors around them."""
 
 from __future__ import annotations
 

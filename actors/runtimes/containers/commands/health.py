@@ -21,7 +21,7 @@ _MISSING = ("executable file not found", "no such file or directory", "permissio
 
 
 class ContainerChecks:
-    """Runs checks with the engine's exec, which has no timeout: a process continues even if nothing reads its output."""
+    """Runs checks with the engine's exec, which has no timeout: a process continues even if nobody reads it."""
 
     def __init__(self, api: EngineApi) -> None:
         self._api = api

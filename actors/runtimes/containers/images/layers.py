@@ -30,7 +30,7 @@ def count_shared(layers: Sequence[str], other: Sequence[str]) -> int:
 
 
 def shared_files(archive: IO[bytes], layers: Sequence[str], shared: int) -> frozenset[str]:
-    """The files of the `shared` lowest layers. A layer that occurs again further up is stored once, and still needed."""
+    """The files of the `shared` lowest layers. A layer that recurs further up is stored once, and still needed."""
     with tarfile.open(fileobj=archive, mode="r|", bufsize=CHUNK) as tar:
         for member in tar:
             if member.name == "manifest.json" and (manifest := tar.extractfile(member)) is not None:

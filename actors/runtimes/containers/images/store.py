@@ -323,7 +323,7 @@ class Images:
         self._note_meaning(with_tag(wanted.name), pinned, image)
 
     def volumes(self, reference: str) -> tuple[str, ...]:
-        """The directories for which the image declares volumes. Raises EngineRefused with `is_gone` if it is not here."""
+        """The directories that the image declares as volumes. Raises EngineRefused with `is_gone` if it is missing."""
         return self._known(
             self._volumes, reference, lambda image: tuple(sorted((image.get("Config") or {}).get("Volumes") or ()))
         )
