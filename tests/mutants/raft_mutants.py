@@ -49,7 +49,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "votes without looking at the log": (
         "on_vote_request", "raft.log.is_behind(message.last_index, message.last_term)", "True",
-        CHAOS, pitfalls.test_p42_a_transfer_passes_stickiness_but_not_the_check_of_the_log,
+        CHAOS, pitfalls.test_a_transfer_passes_stickiness_but_not_the_check_of_the_log,
     ),
     "compares logs by length only": (
         "is_behind",
@@ -71,8 +71,8 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "sends before its term is durable": (
         "_ready", "if self.hard_sequence <= self.done_sequence:", "if True:",
-        CHAOS, pitfalls.test_p02_a_candidates_requests_wait_for_its_term_to_be_durable,
-        pitfalls.test_p02_replies_that_depend_on_a_running_write_wait_until_it_is_done,
+        CHAOS, pitfalls.test_a_candidates_requests_wait_for_its_term_to_be_durable,
+        pitfalls.test_replies_that_depend_on_a_running_write_wait_until_it_is_done,
     ),
     "acknowledges entries at once": (
         "on_append", "(raft.acks if new else raft.out)", "raft.out",
@@ -108,17 +108,17 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "keeps a membership that was overwritten": (
         "truncate", "if self.membership.index >= index:", "if False:",
-        CHAOS, pitfalls.test_p48_an_uncommitted_change_that_is_overwritten_is_taken_back,
+        CHAOS, pitfalls.test_an_uncommitted_change_that_is_overwritten_is_taken_back,
     ),
     "changes members before the last change is committed": (
         "_objection",
         "if raft.membership.index > raft.commit_index or raft.membership.outgoing:",
         "if False:",
-        CHAOS, pitfalls.test_p48_a_second_change_is_refused_while_one_is_pending,
+        CHAOS, pitfalls.test_a_second_change_is_refused_while_one_is_pending,
     ),
     "changes members before an entry of its own is committed": (
         "_objection", "if not raft.has_committed_own_term:", "if False:",
-        CHAOS, pitfalls.test_p48_no_change_before_an_entry_of_the_own_term_is_committed,
+        CHAOS, pitfalls.test_no_change_before_an_entry_of_the_own_term_is_committed,
     ),
     "answers reads without asking anybody": (
         "confirm", "_answered_round(raft) < reads.round", "False",
@@ -126,7 +126,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "reads before an entry of its own is committed": (
         "start_round", " or not raft.has_committed_own_term", "",
-        CHAOS, ORDER, pitfalls.test_p29_a_new_leader_answers_no_read_before_an_entry_of_its_own_is_committed,
+        CHAOS, ORDER, pitfalls.test_a_new_leader_answers_no_read_before_an_entry_of_its_own_is_committed,
     ),
     "counts answers to an earlier round": (
         "start_round", "raft.round += 1", "raft.round += not raft.round",
@@ -138,7 +138,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "is never told of lost entries": (
         "send_heartbeat", "prev = progress.next - 1", "prev = progress.match",
-        CHAOS, pitfalls.test_p15_a_pipeline_that_was_lost_whole_is_refilled_after_a_heartbeat,
+        CHAOS, pitfalls.test_a_pipeline_that_was_lost_whole_is_refilled_after_a_heartbeat,
     ),
     "removed while its log is needed": (
         "role_at_rest", "for membership in raft.memberships", "for membership in raft.memberships[-1:]",
@@ -160,11 +160,11 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "mixes the pieces of two snapshots": (
         "_collect", "incoming.key != key", "False",
-        CHAOS, more.test_p26_pieces_of_two_snapshots_are_never_mixed_even_by_a_restart,
+        CHAOS, more.test_pieces_of_two_snapshots_are_never_mixed_even_by_a_restart,
     ),
     "puts pieces together in the order in which they come": (
         "add", "self._early.pop(self.received, None)", "self._early.pop(min(self._early, default=0), None)",
-        CHAOS, more.test_p26_pieces_of_two_snapshots_are_never_mixed_even_by_a_restart,
+        CHAOS, more.test_pieces_of_two_snapshots_are_never_mixed_even_by_a_restart,
     ),
     "sends the snapshot with a later membership": (
         "membership_at", "if membership.index <= index:", "if True:",
@@ -206,7 +206,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "forgets the answers of a session": (
         "apply", "results[sequence] = answer, crc32(command)", "pass",
-        SERVED, ORDER, more.test_p32_a_command_that_is_retried_at_another_leader_is_applied_once,
+        SERVED, ORDER, more.test_a_command_that_is_retried_at_another_leader_is_applied_once,
     ),
     "takes another command with the same number for a retry": (
         "apply", "if check not in (0, crc32(command)):", "if False:",
@@ -218,11 +218,11 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "never takes leadership back": (
         "abort_transfer", "raft.transfer_target = None", "pass",
-        CHAOS, pitfalls.test_p42_a_transfer_to_a_dead_member_is_given_up_and_the_leader_serves_again,
+        CHAOS, pitfalls.test_a_transfer_to_a_dead_member_is_given_up_and_the_leader_serves_again,
     ),
     "goes on leading without a quorum": (
         "on_leader_deadline", "and not _has_quorum(raft)", "and False",
-        CHAOS, pitfalls.test_p39_the_only_member_that_sees_a_quorum_becomes_leader,
+        CHAOS, pitfalls.test_the_only_member_that_sees_a_quorum_becomes_leader,
     ),
     "counts learners as voters": (
         "count_voters", "(membership.voters,)", "(membership.members,)",
@@ -232,7 +232,7 @@ MUTANTS: dict[str, Mutant] = {
         "count_voters",
         "tuple([known[voter] for voter in group])",
         "tuple([known[voter] for voter in dict.fromkeys((*group, raft.member))])",
-        CHAOS, pitfalls.test_p45_a_leader_that_is_leaving_does_not_count_itself,
+        CHAOS, pitfalls.test_a_leader_that_is_leaving_does_not_count_itself,
     ),
     "campaigns in the old term": (
         "become_candidate", "raft.term += 1", "raft.term += 0",
@@ -263,7 +263,7 @@ MUTANTS: dict[str, Mutant] = {
     "lets a late write stand for other entries": (
         "truncate", "write[1] = min(write[1], index - 1)", "pass",
         CHAOS,
-        pitfalls.test_p20_a_late_write_does_not_stand_for_entries_that_were_overwritten_and_written_again,
+        pitfalls.test_a_late_write_does_not_stand_for_entries_that_were_overwritten_and_written_again,
     ),
     "goes on counting entries that it took back as durable": (
         "truncate", "self.durable_index = min(self.durable_index, index - 1)", "pass",
@@ -289,7 +289,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "applies an entry twice": (
         "_apply", "first = self.handed_index + 1", "first = max(self.handed_index, 1)",
-        CHAOS, more.test_p27_a_restarted_member_applies_each_entry_once,
+        CHAOS, more.test_a_restarted_member_applies_each_entry_once,
     ),
     "does not step down for a newer term": (
         "settle_term",
@@ -299,7 +299,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "does not answer an older term": (
         "settle_term", "_answer_older_term(raft, message)", "pass",
-        CHAOS, pitfalls.test_p41_a_candidate_stuck_with_a_higher_term_is_let_in_at_the_cost_of_one_election,
+        CHAOS, pitfalls.test_a_candidate_stuck_with_a_higher_term_is_let_in_at_the_cost_of_one_election,
     ),
     "does not wait anew when its leader is heard": (
         "on_append", "raft.timer_ns = now + raft.election_min_ns", "now + raft.election_min_ns",
@@ -307,8 +307,8 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "sends no heartbeats": (
         "on_leader_deadline", "_send_heartbeats(raft)", "pass",
-        CHAOS, pitfalls.test_p16_a_follower_learns_of_a_commit_after_a_blip_within_a_heartbeat,
-        more.test_p43_a_leader_whose_disk_stalls_goes_on_sending_heartbeats,
+        CHAOS, pitfalls.test_a_follower_learns_of_a_commit_after_a_blip_within_a_heartbeat,
+        more.test_a_leader_whose_disk_stalls_goes_on_sending_heartbeats,
     ),
     "never opens the window again": (
         "acknowledged", "inflight and inflight[0][0] <= match", "False",
@@ -377,31 +377,31 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "believes an old acknowledgement": (
         "on_append_reply", "if match > progress.match:", "if match != progress.match:",
-        pitfalls.test_p12_match_only_grows_and_next_stays_above_it,
+        pitfalls.test_match_only_grows_and_next_stays_above_it,
     ),
     "takes messages that no leader can have sent": (
         "on_append", "if not _is_sound(raft, message, count):", "if False:",
-        pitfalls.test_p13_a_message_that_no_leader_can_have_sent_is_dropped_whole,
+        pitfalls.test_a_message_that_no_leader_can_have_sent_is_dropped_whole,
     ),
     "compares diverged logs one entry at a time": (
         "_back_up", "progress.probe(agree + 1)", "progress.probe(prev)",
-        pitfalls.test_p14_a_long_divergent_log_is_found_out_a_term_at_a_time,
+        pitfalls.test_a_long_divergent_log_is_found_out_a_term_at_a_time,
     ),
     "reports a commit only with the next entry": (
         "_commit", "raft.notice_ns == NEVER_NS and raft.peers", "False",
-        pitfalls.test_p16_a_follower_learns_of_a_commit_without_another_proposal,
+        pitfalls.test_a_follower_learns_of_a_commit_without_another_proposal,
     ),
     "acknowledges entries that were overwritten": (
         "truncate", "self.hold_no_more(index - 1)", "pass",
-        pitfalls.test_p20_an_acknowledgement_that_is_held_back_is_dropped_when_its_entries_are_overwritten,
+        pitfalls.test_an_acknowledgement_that_is_held_back_is_dropped_when_its_entries_are_overwritten,
     ),
     "continues after a failed sync": (
         "_synced", "self._fail(error)\n        return", "pass",
-        disks.test_p23_a_node_whose_sync_failed_once_ends_this_life_and_reads_what_is_left,
+        disks.test_a_node_whose_sync_failed_once_ends_this_life_and_reads_what_is_left,
     ),
     "writes to a storage that has failed": (
         "_check_usable", "if self._broken:", "if False:",
-        disks.test_p23_a_storage_that_failed_to_write_takes_nothing_until_it_is_read_again,
+        disks.test_a_storage_that_failed_to_write_takes_nothing_until_it_is_read_again,
     ),
     "replaces a log that agrees with the snapshot": (
         "on_install_snapshot",
@@ -413,69 +413,69 @@ MUTANTS: dict[str, Mutant] = {
         "_collect",
         "incoming is not None and incoming.key[:2] == key[:2] and incoming.key[2] > message.index",
         "False",
-        more.test_p26_a_snapshot_that_was_overtaken_is_not_begun_again,
+        more.test_a_snapshot_that_was_overtaken_is_not_begun_again,
     ),
     "accepts proposals without limit while it has no quorum": (
         "_objection", "raft.uncommitted_bytes and", "False and",
-        pitfalls.test_p34_a_leader_without_a_quorum_refuses_after_the_limit,
+        pitfalls.test_a_leader_without_a_quorum_refuses_after_the_limit,
     ),
     "campaigns without asking for pre-votes": (
         "on_silence", "elif raft.config.pre_vote:", "elif False:",
-        pitfalls.test_p35_a_member_that_was_isolated_for_long_comes_back_without_disturbance,
+        pitfalls.test_a_member_that_was_isolated_for_long_comes_back_without_disturbance,
     ),
     "restarts its timer for a pre-vote request": (
         "on_pre_vote_request", "granted = ", "redraw_deadline(raft)\n    granted = ",
-        more.test_p40_a_pre_vote_resets_neither_timer_nor_vote_nor_term,
+        more.test_a_pre_vote_resets_neither_timer_nor_vote_nor_term,
     ),
     "never considers that it hears a leader": (
         "_hears_leader", "if not raft.config.check_quorum:", "if True:",
-        more.test_p40_a_member_that_asks_again_and_again_disturbs_nobody,
+        more.test_a_member_that_asks_again_and_again_disturbs_nobody,
     ),
     "hands over to a member that is behind": (
         "hand_over_if_ready", "and progress.match == raft.log.last_index", "",
-        pitfalls.test_p42_a_transfer_to_one_that_is_behind_first_brings_it_up,
+        pitfalls.test_a_transfer_to_one_that_is_behind_first_brings_it_up,
     ),
     "changes members while it hands over": (
         "_objection",
         'if raft.transfer_target is not None:\n        return "transferring"\n    if not raft.has_committed_own_term:',
         "if not raft.has_committed_own_term:",
-        more.test_p42_no_member_is_removed_during_a_leadership_transfer,
+        more.test_no_member_is_removed_during_a_leadership_transfer,
     ),
     "does not count what its own disk has not written": (
         "forget_settled", "min(raft.commit_index, raft.durable_index)", "raft.commit_index",
-        pitfalls.test_p43_entries_that_the_leaders_disk_has_not_written_are_limited,
+        pitfalls.test_entries_that_the_leaders_disk_has_not_written_are_limited,
     ),
     "keeps leading while its disk hangs": (
         "on_leader_deadline", "_watch_storage(raft, overslept)", "pass",
-        pitfalls.test_p43_another_takes_over_from_a_leader_whose_disk_hangs,
+        pitfalls.test_another_takes_over_from_a_leader_whose_disk_hangs,
     ),
     "hands over again and again while its disk hangs": (
         "_watch_storage", "raft.watched_ns = NEVER_NS", "pass",
-        pitfalls.test_p43_a_leader_whose_disk_hangs_hands_over_once_and_serves_on_if_nobody_takes_over,
+        pitfalls.test_a_leader_whose_disk_hangs_hands_over_once_and_serves_on_if_nobody_takes_over,
     ),
     "hands over while the others cannot do without it": (
         "_watch_storage", " and raft.membership.is_quorum(heard)", "",
-        pitfalls.test_p43_a_leader_whose_disk_hangs_leads_on_where_the_others_cannot_do_without_it,
+        pitfalls.test_a_leader_whose_disk_hangs_leads_on_where_the_others_cannot_do_without_it,
     ),
     "answers only when its disk has written": (
         "on_append", "(raft.acks if new else raft.out)", "raft.acks",
-        pitfalls.test_p43_a_follower_whose_disk_stalls_is_still_heard,
+        pitfalls.test_a_follower_whose_disk_stalls_is_still_heard,
     ),
     "leaves without handing over": (
         "on_membership_committed", "if heir is not None:", "if False:",
-        pitfalls.test_p45_a_leader_that_removes_itself_commits_steps_down_and_hands_over,
+        pitfalls.test_a_leader_that_removes_itself_commits_steps_down_and_hands_over,
     ),
     "hears an earlier life of a member": (
         "_has_started_anew", "if message.incarnation < contact.incarnation:", "if False:",
-        pitfalls.test_p47_messages_from_an_earlier_life_of_a_member_are_dropped,
+        pitfalls.test_messages_from_an_earlier_life_of_a_member_are_dropped,
     ),
     "hears messages for other clusters and members": (
         "_is_news", "message.cluster != self.cluster or message.to != self.member", "False",
-        pitfalls.test_p47_a_message_of_another_cluster_or_for_another_member_is_dropped_and_counted,
+        pitfalls.test_a_message_of_another_cluster_or_for_another_member_is_dropped_and_counted,
     ),
     "promotes a learner that is behind": (
         "on_promote_learner", "elif not raft.is_caught_up(event.member):", "elif False:",
-        more.test_p48_a_learner_that_is_behind_does_not_become_a_voter,
+        more.test_a_learner_that_is_behind_does_not_become_a_voter,
     ),
     "promotes a learner that does not know who votes": (
         "is_caught_up", "or progress.match < raft.membership.index", "",
@@ -520,114 +520,55 @@ MUTANTS: dict[str, Mutant] = {
 }  # fmt: skip
 
 PITFALLS: dict[str, tuple[str, ...]] = {
-    "P02": (
-        "a message of a term goes out before the term is durable",
-        "sends before its term is durable",
-    ),
-    "P03": (
-        "a vote that comes twice counts twice",
-        "elects by a single vote",
-    ),
-    "P05": (
-        "a late message takes back entries that agree",
-        "truncates on every append",
-    ),
-    "P06": (
-        "timeouts are alike, and votes split for ever",
-        "draws no random timeouts",
-    ),
-    "P08": (
-        "an entry of an old term is committed by counting",
-        "commits entries of old terms",
-    ),
-    "P10": (
-        "a new leader never learns what is committed",
-        "begins a term without an entry of its own",
-    ),
-    "P12": (
-        "an old acknowledgement takes back what is known of a follower",
-        "believes an old acknowledgement",
-    ),
-    "P13": (
-        "entries with a gap between them are taken",
-        "takes messages that no leader can have sent",
-    ),
-    "P14": (
-        "logs that parted are compared an entry at a time",
-        "compares diverged logs one entry at a time",
-    ),
-    "P15": (
-        "what was lost on the way is never sent again",
-        "is never told of lost entries",
-    ),
-    "P16": (
-        "a follower learns of a commit only by the next entry",
+    "a message of a term goes out before the term is durable": ("sends before its term is durable",),
+    "a vote that comes twice counts twice": ("elects by a single vote",),
+    "a late message takes back entries that agree": ("truncates on every append",),
+    "timeouts are alike, and votes split for ever": ("draws no random timeouts",),
+    "an entry of an old term is committed by counting": ("commits entries of old terms",),
+    "a new leader never learns what is committed": ("begins a term without an entry of its own",),
+    "an old acknowledgement takes back what is known of a follower": ("believes an old acknowledgement",),
+    "entries with a gap between them are taken": ("takes messages that no leader can have sent",),
+    "logs that parted are compared an entry at a time": ("compares diverged logs one entry at a time",),
+    "what was lost on the way is never sent again": ("is never told of lost entries",),
+    "a follower learns of a commit only by the next entry": (
         "reports a commit only with the next entry",
         "sends no heartbeats",
     ),
-    "P20": (
-        "a late write stands for entries that were overwritten meanwhile",
+    "a late write stands for entries that were overwritten meanwhile": (
         "lets a late write stand for other entries",
         "acknowledges entries that were overwritten",
     ),
-    "P23": (
-        "a sync that failed is tried again and believed; a full disk leaves half a record",
+    "a sync that failed is tried again and believed; a full disk leaves half a record": (
         "continues after a failed sync",
         "writes to a storage that has failed",
     ),
-    "P24": (
-        "a snapshot takes back what a follower has",
-        "replaces a log that agrees with the snapshot",
-    ),
-    "P26": (
-        "the pieces of two snapshots are mixed",
+    "a snapshot takes back what a follower has": ("replaces a log that agrees with the snapshot",),
+    "the pieces of two snapshots are mixed": (
         "mixes the pieces of two snapshots",
         "puts pieces together in the order in which they come",
         "restarts a snapshot that a newer one has replaced",
     ),
-    "P27": (
-        "an entry is applied again after a restart",
+    "an entry is applied again after a restart": (
         "forgets that what a snapshot holds was applied",
         "applies an entry twice",
     ),
-    "P29": (
-        "a new leader answers reads before it knows what is committed",
-        "reads before an entry of its own is committed",
-    ),
-    "P32": (
-        "a command that is retried is applied twice",
-        "forgets the answers of a session",
-    ),
-    "P34": (
-        "a leader without a quorum takes in without end",
-        "accepts proposals without limit while it has no quorum",
-    ),
-    "P35": (
-        "a member that was away for long comes back with a higher term",
-        "campaigns without asking for pre-votes",
-    ),
-    "P39": (
-        "the only member that sees a quorum does not get to lead",
-        "goes on leading without a quorum",
-    ),
-    "P40": (
-        "asking for pre-votes disturbs those who are asked",
+    "a new leader answers reads before it knows what is committed": ("reads before an entry of its own is committed",),
+    "a command that is retried is applied twice": ("forgets the answers of a session",),
+    "a leader without a quorum takes in without end": ("accepts proposals without limit while it has no quorum",),
+    "a member that was away for long comes back with a higher term": ("campaigns without asking for pre-votes",),
+    "the only member that sees a quorum does not get to lead": ("goes on leading without a quorum",),
+    "asking for pre-votes disturbs those who are asked": (
         "restarts its timer for a pre-vote request",
         "never considers that it hears a leader",
     ),
-    "P41": (
-        "a candidate with a higher term is never let in again",
-        "does not answer an older term",
-    ),
-    "P42": (
-        "handing over leadership loses writes, or never ends",
+    "a candidate with a higher term is never let in again": ("does not answer an older term",),
+    "handing over leadership loses writes, or never ends": (
         "never takes leadership back",
         "hands over to a member that is behind",
         "votes without looking at the log",
         "changes members while it hands over",
     ),
-    "P43": (
-        "a slow disk is taken for a dead leader",
+    "a slow disk is taken for a dead leader": (
         "sends no heartbeats",
         "does not count what its own disk has not written",
         "keeps leading while its disk hangs",
@@ -635,18 +576,15 @@ PITFALLS: dict[str, tuple[str, ...]] = {
         "hands over while the others cannot do without it",
         "answers only when its disk has written",
     ),
-    "P45": (
-        "a leader that is removed counts itself, or stays",
+    "a leader that is removed counts itself, or stays": (
         "counts a leader that is leaving",
         "leaves without handing over",
     ),
-    "P47": (
-        "a message of another life or another cluster is believed",
+    "a message of another life or another cluster is believed": (
         "hears an earlier life of a member",
         "hears messages for other clusters and members",
     ),
-    "P48": (
-        "a change of membership is not taken back, not found again, or not ended",
+    "a change of membership is not taken back, not found again, or not ended": (
         "keeps a membership that was overwritten",
         "changes members before the last change is committed",
         "changes members before an entry of its own is committed",
@@ -656,10 +594,7 @@ PITFALLS: dict[str, tuple[str, ...]] = {
         "does not end the joint change of an earlier leader",
         "commits a joint change by the new voters alone",
     ),
-    "P49": (
-        "logs are compared by length",
-        "compares logs by length only",
-    ),
-}  # fmt: skip
-"""Our list of mistakes that Raft implementations have made, each with the mutants that make it here. Some controls are
-next to their tests: P06 (without randomness, votes split forever) and P35 (without pre-votes, the term grows)."""
+    "logs are compared by length": ("compares logs by length only",),
+}
+"""Mistakes that Raft implementations have made, each with the mutants that make it here. Two controls are beside their
+tests instead: votes split forever without randomness, and the term grows without pre-votes."""

@@ -48,6 +48,6 @@ def test_a_mutant_is_noticed(mutant: str, check: Check) -> None:
 
 
 def test_every_pitfall_has_a_mutant_and_a_test() -> None:
-    for number, (_, *mutants) in PITFALLS.items():
+    for pitfall, mutants in PITFALLS.items():
         tests = [check for mutant in mutants for check in MUTANTS[mutant][3:] if not isinstance(check, Simulation)]
-        assert tests, f"no test notices {number}"
+        assert tests, f"no test notices this: {pitfall}"

@@ -1,4 +1,4 @@
-"""P23: a sync that failed is not tried again and not believed in; a disk that is full leaves nothing torn.
+"""A sync that failed is not tried again and not believed in; a disk that is full leaves nothing torn.
 
 After a failed sync nobody knows what is on the disk: the system may have marked the pages clean without writing them,
 and the next sync says that all is well.
@@ -63,14 +63,14 @@ def one_bad_sync(whose: Callable[[DiskYard], str]) -> str:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("role", ["leader", "follower"])
-def test_p23_a_node_whose_sync_failed_once_ends_this_life_and_reads_what_is_left(role: str) -> None:
+def test_a_node_whose_sync_failed_once_ends_this_life_and_reads_what_is_left(role: str) -> None:
     one_bad_sync(
         lambda yard: yard.leader() if role == "leader" else next(name for name in yard.names() if name != yard.leader())
     )
 
 
 @pytest.mark.slow
-def test_p23_after_a_failed_sync_a_disk_writes_nothing_until_it_is_read_again() -> None:
+def test_after_a_failed_sync_a_disk_writes_nothing_until_it_is_read_again() -> None:
     """What comes meanwhile for the old life is not written, and nobody hears that it was."""
     with DiskYard(seed=4) as yard:
         yard.settle()
@@ -108,7 +108,7 @@ def fill_up(path: Path, limit: int) -> None:
 
 
 @pytest.mark.slow
-def test_p23_a_disk_that_is_full_in_the_middle_of_a_record_leaves_nothing_torn(tmp_path: Path) -> None:
+def test_a_disk_that_is_full_in_the_middle_of_a_record_leaves_nothing_torn(tmp_path: Path) -> None:
     """A real write that ends half-way, in sqlite's log."""
     path = tmp_path / "a.sqlite"
     command = [sys.executable, __file__, str(path), str(LIMIT)]
@@ -125,7 +125,7 @@ def test_p23_a_disk_that_is_full_in_the_middle_of_a_record_leaves_nothing_torn(t
     storage.close()
 
 
-def test_p23_a_storage_that_failed_to_write_takes_nothing_until_it_is_read_again() -> None:
+def test_a_storage_that_failed_to_write_takes_nothing_until_it_is_read_again() -> None:
     with TemporaryDirectory() as folder:
         storage = SqliteStorage(Path(folder) / "a.sqlite", "0", "a", FRESH)
         storage.load()

@@ -51,7 +51,7 @@ def piece(index: int, offset: int) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("restarts_after", [None, 0, 1, 2, 3, 4, 5])
-def test_p26_pieces_of_two_snapshots_are_never_mixed_even_by_a_restart(restarts_after: int | None) -> None:
+def test_pieces_of_two_snapshots_are_never_mixed_even_by_a_restart(restarts_after: int | None) -> None:
     """The second is taken while the first is on its way; late pieces of the first come in between, some twice."""
     member = Alone(1, term=1)
     order = [(5, 0), (7, 2), (5, 2), (7, 0), (7, 0), (5, 4)]
@@ -65,7 +65,7 @@ def test_p26_pieces_of_two_snapshots_are_never_mixed_even_by_a_restart(restarts_
     assert installed == [(7, SNAPSHOTS[7])]
 
 
-def test_p26_a_snapshot_that_was_overtaken_is_not_begun_again() -> None:
+def test_a_snapshot_that_was_overtaken_is_not_begun_again() -> None:
     """Its late first piece must not throw away what came of the newer one."""
     member = Alone(1, term=1)
     member.hear(InstallSnapshot, **piece(7, 0))
@@ -75,7 +75,7 @@ def test_p26_a_snapshot_that_was_overtaken_is_not_begun_again() -> None:
     assert ready.install is not None and ready.install.data == SNAPSHOTS[7]
 
 
-def test_p27_a_restarted_member_applies_each_entry_once() -> None:
+def test_a_restarted_member_applies_each_entry_once() -> None:
     """Its machine lasts no longer than itself, so it starts from the snapshot (here: nothing), and never twice."""
     simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
@@ -91,7 +91,7 @@ def test_p27_a_restarted_member_applies_each_entry_once() -> None:
     assert indexes == list(range(1, len(indexes) + 1))
 
 
-def test_p32_a_command_that_is_retried_at_another_leader_is_applied_once() -> None:
+def test_a_command_that_is_retried_at_another_leader_is_applied_once() -> None:
     """The leader dies before it answers; the client asks its successor, twice; everybody has the same."""
     simulation = RaftSimulation(voters=3)
     first = simulation.elect()
@@ -111,7 +111,7 @@ def test_p32_a_command_that_is_retried_at_another_leader_is_applied_once() -> No
         assert heard == [Applied(session="client", sequence=1, duplicate=number > 0) for number in range(3)]
 
 
-def test_p40_a_pre_vote_resets_neither_timer_nor_vote_nor_term() -> None:
+def test_a_pre_vote_resets_neither_timer_nor_vote_nor_term() -> None:
     member = Alone(term=4)
     member.hear(Append, "c", term=4)
     before = (member.core.timer_ns, member.core.term, member.core.voted_for, member.core.leader)
@@ -122,7 +122,7 @@ def test_p40_a_pre_vote_resets_neither_timer_nor_vote_nor_term() -> None:
         member.now_ns = before[0] - 1  # the leader has been silent for longer than the minimum
 
 
-def test_p40_a_member_that_asks_again_and_again_disturbs_nobody() -> None:
+def test_a_member_that_asks_again_and_again_disturbs_nobody() -> None:
     """Two of five hear nothing of the leader, and all hear them ask."""
     simulation = RaftSimulation(voters=5, seed=1)
     leader = simulation.elect()
@@ -135,7 +135,7 @@ def test_p40_a_member_that_asks_again_and_again_disturbs_nobody() -> None:
     assert simulation.leaders() == [leader] and simulation.core(leader).term == term
 
 
-def test_p40_a_single_member_without_pre_vote_causes_at_most_one_election_per_return() -> None:
+def test_a_single_member_without_pre_vote_causes_at_most_one_election_per_return() -> None:
     """A cluster that is being upgraded: no deadlock, and the cluster serves."""
     simulation = RaftSimulation(voters=3, seed=2)
     leader = simulation.elect()
@@ -151,7 +151,7 @@ def test_p40_a_single_member_without_pre_vote_causes_at_most_one_election_per_re
         assert len(simulation.invariants.leaders) <= before + 2
 
 
-def test_p42_no_member_is_removed_during_a_leadership_transfer() -> None:
+def test_no_member_is_removed_during_a_leadership_transfer() -> None:
     """Else the target might campaign in a membership that it no longer belongs to."""
     member = Alone()
     member.serve()
@@ -161,7 +161,7 @@ def test_p42_no_member_is_removed_during_a_leadership_transfer() -> None:
     assert [(told.ref, told.reason) for told in refused] == [(4, "transferring")]
 
 
-def test_p43_a_leader_whose_disk_stalls_goes_on_sending_heartbeats() -> None:
+def test_a_leader_whose_disk_stalls_goes_on_sending_heartbeats() -> None:
     """From memory: a slow write is no dead leader."""
     member = Alone(sync=True)
     member.serve()
@@ -174,7 +174,7 @@ def test_p43_a_leader_whose_disk_stalls_goes_on_sending_heartbeats() -> None:
     assert member.core.is_leader and member.core.durable_index == 1
 
 
-def test_p48_a_learner_that_is_behind_does_not_become_a_voter() -> None:
+def test_a_learner_that_is_behind_does_not_become_a_voter() -> None:
     member = Alone(caught_up_entries=10)
     member.serve()
     member.step(AddLearner(member="d"))

@@ -122,7 +122,6 @@ def test_a_candidate_wins_with_votes_from_a_majority(size: int, granted: int, le
 
 
 def test_a_vote_that_comes_twice_counts_once() -> None:
-    """P03"""
     member = Alone(voters=tuple("abcde"))
     member.campaign()
     for _ in range(5):
@@ -150,7 +149,6 @@ def test_each_member_votes_for_at_most_one_candidate_a_term_first_come_first_ser
 def test_a_vote_needs_a_log_at_least_as_up_to_date_by_term_first(
     own: tuple[int, ...], last_index: int, last_term: int, granted: bool
 ) -> None:
-    """P49"""
     member = Alone(*own)
     (reply,) = sent(member.hear(VoteRequest, term=9, last_index=last_index, last_term=last_term), VoteReply)
     assert reply.granted is granted
@@ -174,7 +172,7 @@ def test_a_candidate_that_wins_nothing_starts_a_new_election() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("seeds", [200, pytest.param(1_000, marks=pytest.mark.campaign)])
 def test_two_who_ask_at_once_rarely_split_the_votes_again_and_again(seeds: int) -> None:
-    """P06: five members whose timers all start at the same instant."""
+    """Five members whose timers all start at the same instant."""
     rounds = []
     for seed in range(seeds):
         simulation = RaftSimulation(voters=5, seed=seed)
@@ -185,7 +183,6 @@ def test_two_who_ask_at_once_rarely_split_the_votes_again_and_again(seeds: int) 
 
 
 def test_the_timeout_is_drawn_anew_at_each_reset_from_the_members_own_stream() -> None:
-    """P06"""
 
     def waits(seed: int) -> list[int]:
         member = Alone(term=1)
@@ -202,7 +199,7 @@ def test_the_timeout_is_drawn_anew_at_each_reset_from_the_members_own_stream() -
 
 
 def test_without_randomness_the_votes_would_split_for_ever() -> None:
-    """P06, negative control: the deadlines are all that tells candidates apart."""
+    """Negative control: the deadlines are all that tells candidates apart."""
 
     class Constant:
         def random(self) -> float:
@@ -299,14 +296,14 @@ def test_a_follower_without_the_entry_before_refuses(prev_index: int, prev_term:
 def test_a_conflicting_entry_is_deleted_with_all_that_follow_and_an_equal_one_stays(
     prev: tuple[int, int], terms: tuple[int, ...], result: tuple[int, ...]
 ) -> None:
-    """P05: what agrees stays, for a late message must not take back what was acknowledged."""
+    """What agrees stays, for a late message must not take back what was acknowledged."""
     member = Alone(1, 2)
     member.hear(Append, term=4, prev_index=prev[0], prev_term=prev[1], terms=terms)
     assert member.core.entries(1, 9)[0] == result
 
 
 def test_only_entries_of_the_own_term_are_committed_by_counting() -> None:
-    """P08, figure 8: an entry of term 2 on a majority waits for one of the current term."""
+    """Figure 8: an entry of term 2 on a majority waits for one of the current term."""
     member = Alone(1, 2, term=3, voters=tuple("abcde"))
     member.lead()
     assert member.core.last_index == 3
@@ -318,7 +315,6 @@ def test_only_entries_of_the_own_term_are_committed_by_counting() -> None:
 
 
 def test_a_leader_begins_with_an_entry_of_its_own() -> None:
-    """P10"""
     member = Alone(1, 1)
     ready = member.lead()
     assert BecameLeader(term=2) in ready.changes
@@ -328,7 +324,6 @@ def test_a_leader_begins_with_an_entry_of_its_own() -> None:
 
 
 def test_a_single_member_commits_what_it_had_when_it_starts_again() -> None:
-    """P10"""
     member = Alone(1, 1, voters=("a",), sync=False)
     member.step(DeadlineReached())
     assert not member.core.is_leader, "its vote for itself is not durable yet"
@@ -349,7 +344,6 @@ def test_asking_for_pre_votes_changes_neither_term_nor_vote() -> None:
 
 
 def test_a_pre_vote_changes_nothing_at_the_voter_either() -> None:
-    """P40"""
     member = Alone(term=4)
     before = member.core.deadline_ns
     ready = member.hear(PreVoteRequest, term=4, last_index=9, last_term=4, round=1)

@@ -1,4 +1,4 @@
-"""Mistakes that Raft implementations have made, each set up by hand; the numbers are those of our list of pitfalls."""
+"""Mistakes that Raft implementations have made, each set up by hand."""
 
 import msgspec
 import pytest
@@ -32,7 +32,7 @@ from raftyard.actors.raft.progress import ProgressState
 # --- Durability ---
 
 
-def test_p02_a_candidates_requests_wait_for_its_term_to_be_durable() -> None:
+def test_a_candidates_requests_wait_for_its_term_to_be_durable() -> None:
     member = Alone(term=4, sync=False)
     ready = member.campaign()
     assert not ready.send and len(ready.send_after_durable) == 2
@@ -40,7 +40,7 @@ def test_p02_a_candidates_requests_wait_for_its_term_to_be_durable() -> None:
     assert (ready.persist.hard_state.term, ready.persist.hard_state.voted_for) == (5, "a")
 
 
-def test_p02_replies_that_depend_on_a_running_write_wait_until_it_is_done() -> None:
+def test_replies_that_depend_on_a_running_write_wait_until_it_is_done() -> None:
     member = Alone(term=4, sync=False)
     member.hear(VoteRequest, term=5)
     ready = member.hear(VoteRequest, term=5)
@@ -48,7 +48,7 @@ def test_p02_replies_that_depend_on_a_running_write_wait_until_it_is_done() -> N
     assert [message.granted for message in member.durable().send] == [True]  # type: ignore[union-attr]
 
 
-def test_p20_an_acknowledgement_that_is_held_back_is_dropped_when_its_entries_are_overwritten() -> None:
+def test_an_acknowledgement_that_is_held_back_is_dropped_when_its_entries_are_overwritten() -> None:
     """Chaos, seed 886 with leases: it was for the leader of the term before, and came after they were gone."""
     member = Alone(1, 1, 1)
     member.sync = False
@@ -63,7 +63,7 @@ def test_p20_an_acknowledgement_that_is_held_back_is_dropped_when_its_entries_ar
     assert [(reply.to, reply.match) for reply in replies] == [("c", 2)]
 
 
-def test_p20_a_late_write_does_not_stand_for_entries_that_were_overwritten_and_written_again() -> None:
+def test_a_late_write_does_not_stand_for_entries_that_were_overwritten_and_written_again() -> None:
     """Three leaders write the same index; the first write completes last of all (etcd's ABA race)."""
     member = Alone(term=1, sync=False)
     member.hear(Append, "b", term=1, terms=(1, 1))
@@ -96,7 +96,7 @@ def test_a_write_of_an_earlier_life_makes_nothing_durable_in_this_one() -> None:
 # --- Replication ---
 
 
-def test_p12_match_only_grows_and_next_stays_above_it() -> None:
+def test_match_only_grows_and_next_stays_above_it() -> None:
     member = Alone()
     member.serve()
     member.step(Propose(payloads=(b"x",) * 5))
@@ -118,7 +118,7 @@ def test_p12_match_only_grows_and_next_stays_above_it() -> None:
         {"prev_index": 1, "prev_term": 2, "terms": (1,)},
     ],
 )
-def test_p13_a_message_that_no_leader_can_have_sent_is_dropped_whole(fields: dict[str, object]) -> None:
+def test_a_message_that_no_leader_can_have_sent_is_dropped_whole(fields: dict[str, object]) -> None:
     member = Alone(term=2)
     ready = member.hear(Append, **fields)
     assert ready.send == () and member.core.last_index == 0
@@ -133,7 +133,7 @@ def test_an_acknowledgement_of_what_the_leader_does_not_have_is_dropped() -> Non
 
 
 @pytest.mark.parametrize("terms", [1, 5, 20])
-def test_p14_a_long_divergent_log_is_found_out_a_term_at_a_time(terms: int) -> None:
+def test_a_long_divergent_log_is_found_out_a_term_at_a_time(terms: int) -> None:
     """Leader and follower share ten entries; then each has 10,000 of its own, in terms that alternate."""
     size = 10_000 // terms
     ours = tuple(3 + 2 * number for number in range(terms) for _ in range(size))
@@ -153,7 +153,7 @@ def test_p14_a_long_divergent_log_is_found_out_a_term_at_a_time(terms: int) -> N
     assert follower.core.entries(1, 99_999) == leader.core.entries(1, 99_999)
 
 
-def test_p15_a_pipeline_that_was_lost_whole_is_refilled_after_a_heartbeat() -> None:
+def test_a_pipeline_that_was_lost_whole_is_refilled_after_a_heartbeat() -> None:
     config = RaftConfig(max_inflight_messages=3)
     simulation = RaftSimulation(voters=3, config=config)
     leader = simulation.elect()
@@ -197,7 +197,7 @@ def test_a_batch_is_bounded_in_bytes_and_a_large_entry_travels_alone() -> None:
     assert carried == [[400, 400], [400], [5_000], [10]]
 
 
-def test_p16_a_follower_learns_of_a_commit_without_another_proposal() -> None:
+def test_a_follower_learns_of_a_commit_without_another_proposal() -> None:
     simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     simulation.run(500)
@@ -206,7 +206,7 @@ def test_p16_a_follower_learns_of_a_commit_without_another_proposal() -> None:
     assert all(simulation.applied(name) == [b"x"] for name in simulation.names)
 
 
-def test_p16_a_follower_learns_of_a_commit_after_a_blip_within_a_heartbeat() -> None:
+def test_a_follower_learns_of_a_commit_after_a_blip_within_a_heartbeat() -> None:
     simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     follower = next(name for name in simulation.names if name != leader)
@@ -223,7 +223,7 @@ def test_p16_a_follower_learns_of_a_commit_after_a_blip_within_a_heartbeat() -> 
 
 
 @pytest.mark.parametrize("field", ["cluster", "to"])
-def test_p47_a_message_of_another_cluster_or_for_another_member_is_dropped_and_counted(field: str) -> None:
+def test_a_message_of_another_cluster_or_for_another_member_is_dropped_and_counted(field: str) -> None:
     member = Alone(term=1)
     fields = {"cluster": "c", "to": "a", field: "elsewhere"}
     member.step(
@@ -243,7 +243,7 @@ def test_p47_a_message_of_another_cluster_or_for_another_member_is_dropped_and_c
     assert (member.core.term, member.core.dropped) == (1, {"foreign": 1})
 
 
-def test_p47_messages_from_an_earlier_life_of_a_member_are_dropped() -> None:
+def test_messages_from_an_earlier_life_of_a_member_are_dropped() -> None:
     member = Alone()
     member.serve()
     member.step(Propose(payloads=(b"x",)))
@@ -266,7 +266,7 @@ def test_a_member_whose_storage_was_wiped_is_filled_again() -> None:
 # --- Reads ---
 
 
-def test_p29_a_new_leader_answers_no_read_before_an_entry_of_its_own_is_committed() -> None:
+def test_a_new_leader_answers_no_read_before_an_entry_of_its_own_is_committed() -> None:
     member = Alone(1)
     member.lead()
     assert member.step(ReadRequest(ref=5)).send == ()
@@ -359,7 +359,7 @@ def test_an_answer_to_an_earlier_life_of_a_member_answers_nothing_of_this_one() 
 # --- Limits ---
 
 
-def test_p34_a_leader_without_a_quorum_refuses_after_the_limit() -> None:
+def test_a_leader_without_a_quorum_refuses_after_the_limit() -> None:
     member = Alone(max_uncommitted_bytes=10_000)
     member.serve()
     refused = [bool(member.step(Propose(payloads=(b"x" * 936,))).refused) for _ in range(20)]
@@ -381,7 +381,7 @@ def test_a_single_proposal_above_the_limit_is_taken_when_nothing_else_waits() ->
 
 
 @pytest.mark.slow
-def test_p35_a_member_that_was_isolated_for_long_comes_back_without_disturbance() -> None:
+def test_a_member_that_was_isolated_for_long_comes_back_without_disturbance() -> None:
     simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     term = simulation.core(leader).term
@@ -400,7 +400,7 @@ def test_p35_a_member_that_was_isolated_for_long_comes_back_without_disturbance(
 
 
 @pytest.mark.slow
-def test_p35_without_pre_vote_the_term_would_have_grown() -> None:
+def test_without_pre_vote_the_term_would_have_grown() -> None:
     simulation = RaftSimulation(voters=3, config=RaftConfig(pre_vote=False))
     leader = simulation.elect()
     away = next(name for name in simulation.names if name != leader)
@@ -409,7 +409,7 @@ def test_p35_without_pre_vote_the_term_would_have_grown() -> None:
     assert simulation.core(away).term > 50
 
 
-def test_p39_the_only_member_that_sees_a_quorum_becomes_leader() -> None:
+def test_the_only_member_that_sees_a_quorum_becomes_leader() -> None:
     """Five members of which only one is still connected with all others; the old leader is not."""
     simulation = RaftSimulation(voters=5)
     old = simulation.elect()
@@ -422,7 +422,7 @@ def test_p39_the_only_member_that_sees_a_quorum_becomes_leader() -> None:
     assert simulation.elect() == hub
 
 
-def test_p41_a_candidate_stuck_with_a_higher_term_is_let_in_at_the_cost_of_one_election() -> None:
+def test_a_candidate_stuck_with_a_higher_term_is_let_in_at_the_cost_of_one_election() -> None:
     simulation = RaftSimulation(voters=3, config=RaftConfig(pre_vote=False))
     leader = simulation.elect()
     stuck = next(name for name in simulation.names if name != leader)
@@ -436,7 +436,7 @@ def test_p41_a_candidate_stuck_with_a_higher_term_is_let_in_at_the_cost_of_one_e
     assert len(simulation.invariants.leaders) <= elections + 1
 
 
-def test_p41_the_answer_to_an_older_term_says_nothing_about_the_logs() -> None:
+def test_the_answer_to_an_older_term_says_nothing_about_the_logs() -> None:
     """Its sender may lead again when it comes, in that very term, and be asking where the logs part."""
     member = Alone(1, 1, 2, term=5)
     ready = member.hear(Append, "c", term=4, prev_index=3, prev_term=2)
@@ -450,7 +450,7 @@ def test_p41_the_answer_to_an_older_term_says_nothing_about_the_logs() -> None:
     assert progress.next == asked
 
 
-def test_p42_a_transfer_takes_two_round_trips_and_no_timeout() -> None:
+def test_a_transfer_takes_two_round_trips_and_no_timeout() -> None:
     simulation = RaftSimulation(voters=3)
     old = simulation.elect()
     simulation.run(500)
@@ -461,7 +461,7 @@ def test_p42_a_transfer_takes_two_round_trips_and_no_timeout() -> None:
     assert simulation.leaders() == [target]
 
 
-def test_p42_a_transfer_to_one_that_is_behind_first_brings_it_up() -> None:
+def test_a_transfer_to_one_that_is_behind_first_brings_it_up() -> None:
     simulation = RaftSimulation(voters=3)
     old = simulation.elect()
     target = next(name for name in simulation.names if name != old)
@@ -474,7 +474,7 @@ def test_p42_a_transfer_to_one_that_is_behind_first_brings_it_up() -> None:
     assert simulation.applied(target) == [b"x"]
 
 
-def test_p42_a_transfer_to_a_dead_member_is_given_up_and_the_leader_serves_again() -> None:
+def test_a_transfer_to_a_dead_member_is_given_up_and_the_leader_serves_again() -> None:
     simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     target = next(name for name in simulation.names if name != leader)
@@ -488,7 +488,7 @@ def test_p42_a_transfer_to_a_dead_member_is_given_up_and_the_leader_serves_again
     assert simulation.propose(leader, b"y").accepted
 
 
-def test_p42_writes_under_way_during_a_transfer_are_not_lost() -> None:
+def test_writes_under_way_during_a_transfer_are_not_lost() -> None:
     simulation = RaftSimulation(voters=5, disk_ms=(0, 3))
     old = simulation.elect()
     for number in range(20):
@@ -499,13 +499,13 @@ def test_p42_writes_under_way_during_a_transfer_are_not_lost() -> None:
     assert all(len(simulation.applied(name)) == 20 for name in simulation.names)
 
 
-def test_p42_a_request_to_campaign_of_an_older_term_is_ignored() -> None:
+def test_a_request_to_campaign_of_an_older_term_is_ignored() -> None:
     member = Alone(term=5)
     member.hear(TimeoutNow, term=4)
     assert (member.core.role, member.core.term) == (Role.FOLLOWER, 5)
 
 
-def test_p42_a_transfer_passes_stickiness_but_not_the_check_of_the_log() -> None:
+def test_a_transfer_passes_stickiness_but_not_the_check_of_the_log() -> None:
     member = Alone(1, 1)
     member.hear(Append, "b", prev_index=2, prev_term=1)
     (reply,) = sent(member.hear(VoteRequest, "c", term=2, last_index=1, last_term=1, transfer=True), VoteReply)
@@ -515,14 +515,14 @@ def test_p42_a_transfer_passes_stickiness_but_not_the_check_of_the_log() -> None
 
 
 @pytest.mark.parametrize(("target", "reason"), [("a", "already the leader"), ("z", "not a voter")])
-def test_p42_a_transfer_to_nobody_suitable_is_refused(target: str, reason: str) -> None:
+def test_a_transfer_to_nobody_suitable_is_refused(target: str, reason: str) -> None:
     member = Alone()
     member.serve()
     assert member.step(TransferLeadership(target=target)).refused[0].reason == reason
     assert member.step(Propose(payloads=(b"x",))).accepted
 
 
-def test_p43_a_leader_whose_disk_stalls_keeps_leading() -> None:
+def test_a_leader_whose_disk_stalls_keeps_leading() -> None:
     member = Alone()
     member.serve()
     member.sync = False
@@ -534,7 +534,7 @@ def test_p43_a_leader_whose_disk_stalls_keeps_leading() -> None:
     assert member.core.is_leader and member.core.commit_index == 2 and member.core.durable_index == 1
 
 
-def test_p43_entries_that_the_leaders_disk_has_not_written_are_limited() -> None:
+def test_entries_that_the_leaders_disk_has_not_written_are_limited() -> None:
     """The others commit it, so it does not count as uncommitted; but it waits in the leader's memory for its disk."""
     member = Alone(max_uncommitted_bytes=10_000)
     member.serve()
@@ -563,7 +563,7 @@ def serve_without_a_disk(member: Alone, seconds: float, *peers: str) -> list[str
     return [message.to for message in told]
 
 
-def test_p43_a_leader_whose_disk_hangs_hands_over_once_and_serves_on_if_nobody_takes_over() -> None:
+def test_a_leader_whose_disk_hangs_hands_over_once_and_serves_on_if_nobody_takes_over() -> None:
     member = Alone()
     member.serve()
     member.sync = False
@@ -578,7 +578,7 @@ def test_p43_a_leader_whose_disk_hangs_hands_over_once_and_serves_on_if_nobody_t
     assert len(serve_without_a_disk(member, 3, "b", "c")) == 1, "it hangs again"
 
 
-def test_p43_a_leader_whose_disk_hangs_leads_on_where_the_others_cannot_do_without_it() -> None:
+def test_a_leader_whose_disk_hangs_leads_on_where_the_others_cannot_do_without_it() -> None:
     """Its vote would be needed, which its disk does not take; and who has nothing to write waits for nothing."""
     member = Alone()
     member.serve()
@@ -591,7 +591,7 @@ def test_p43_a_leader_whose_disk_hangs_leads_on_where_the_others_cannot_do_witho
 
 
 @pytest.mark.slow
-def test_p43_another_takes_over_from_a_leader_whose_disk_hangs() -> None:
+def test_another_takes_over_from_a_leader_whose_disk_hangs() -> None:
     simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     simulation.members[leader].stalled_until_ns = simulation.now_ns + 60_000 * MS
@@ -608,7 +608,7 @@ def test_p43_another_takes_over_from_a_leader_whose_disk_hangs() -> None:
     assert simulation.leader() in others and simulation.core(leader).durable_index > 50
 
 
-def test_p43_a_follower_whose_disk_stalls_is_still_heard() -> None:
+def test_a_follower_whose_disk_stalls_is_still_heard() -> None:
     simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     term = simulation.core(leader).term
@@ -644,7 +644,7 @@ def test_a_cluster_grows_by_learners_that_catch_up_first() -> None:
     assert simulation.elect(among=("n1", "n2")) in ("n1", "n2")
 
 
-def test_p45_a_leader_that_removes_itself_commits_steps_down_and_hands_over() -> None:
+def test_a_leader_that_removes_itself_commits_steps_down_and_hands_over() -> None:
     simulation = RaftSimulation(voters=3)
     old = simulation.elect()
     simulation.run(500)
@@ -659,7 +659,7 @@ def test_p45_a_leader_that_removes_itself_commits_steps_down_and_hands_over() ->
     assert all(len(simulation.applied(name)) == 5 for name in rest)
 
 
-def test_p45_a_leader_that_is_leaving_does_not_count_itself() -> None:
+def test_a_leader_that_is_leaving_does_not_count_itself() -> None:
     member = Alone(voters=("a", "b", "c"))
     member.serve()
     member.step(RemoveMember(member="a"))
@@ -671,7 +671,7 @@ def test_p45_a_leader_that_is_leaving_does_not_count_itself() -> None:
     assert member.core.role is Role.LEARNER
 
 
-def test_p45_a_removed_member_learns_of_its_removal() -> None:
+def test_a_removed_member_learns_of_its_removal() -> None:
     simulation = RaftSimulation(voters=3)
     leader = simulation.elect()
     gone = next(name for name in simulation.names if name != leader)
@@ -681,7 +681,7 @@ def test_p45_a_removed_member_learns_of_its_removal() -> None:
     assert gone not in simulation.core(leader).peers
 
 
-def test_p48_an_uncommitted_change_that_is_overwritten_is_taken_back() -> None:
+def test_an_uncommitted_change_that_is_overwritten_is_taken_back() -> None:
     before = Membership(voters=("a", "b", "c"))
     member = Alone(term=1)
     payload = encode_membership(Membership(voters=("a", "b", "c", "d")))
@@ -692,13 +692,13 @@ def test_p48_an_uncommitted_change_that_is_overwritten_is_taken_back() -> None:
     assert len(ready.changes) >= 1
 
 
-def test_p48_a_membership_in_the_log_is_found_again_after_a_restart() -> None:
+def test_a_membership_in_the_log_is_found_again_after_a_restart() -> None:
     payload = encode_membership(Membership(voters=("a", "b"), learners=("e",)))
     member = Alone(1, 1, payloads=(b"x", payload))
     assert member.core.membership == Membership(voters=("a", "b"), learners=("e",), index=2)
 
 
-def test_p48_a_second_change_is_refused_while_one_is_pending() -> None:
+def test_a_second_change_is_refused_while_one_is_pending() -> None:
     member = Alone()
     member.serve()
     assert member.step(AddLearner(member="d")).accepted
@@ -707,13 +707,13 @@ def test_p48_a_second_change_is_refused_while_one_is_pending() -> None:
     assert member.step(AddLearner(member="e")).accepted
 
 
-def test_p48_no_change_before_an_entry_of_the_own_term_is_committed() -> None:
+def test_no_change_before_an_entry_of_the_own_term_is_committed() -> None:
     member = Alone()
     member.lead()
     assert member.step(RemoveMember(member="c")).refused[0].reason == "leader is new"
 
 
-def test_p48_a_new_learner_never_lowers_availability() -> None:
+def test_a_new_learner_never_lowers_availability() -> None:
     simulation = RaftSimulation(voters=2, spare=1)
     leader = simulation.elect()
     simulation.isolate("n2")

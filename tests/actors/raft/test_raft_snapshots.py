@@ -96,7 +96,7 @@ def test_a_snapshot_arrives_over_a_bad_network(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(20))
 def test_two_snapshots_in_quick_succession_are_never_mixed(seed: int) -> None:
-    """P26: pieces of the second come while the first is under way, and the receiver restarts in the middle."""
+    """Pieces of the second come while the first is under way, and the receiver restarts in the middle."""
     simulation = RaftSimulation(seed=seed, config=config(), delay_ms=(1, 60), in_order=False)
     leader, victim = left_behind(simulation)
     simulation.heal()
@@ -150,7 +150,7 @@ def test_no_more_of_a_snapshot_is_under_way_than_allowed() -> None:
 
 
 def test_a_restarted_member_begins_with_its_snapshot() -> None:
-    """P27: what the snapshot holds is not applied again."""
+    """What the snapshot holds is not applied again."""
     simulation = RaftSimulation(config=config(keep_entries=5))
     leader = simulation.elect()
     for number in range(20):
@@ -233,7 +233,7 @@ def piece(index: int, snapshot_term: int, offset: int, data: bytes, total: int =
 
 
 def test_a_snapshot_of_what_is_committed_already_changes_nothing() -> None:
-    """P24: the answer says how far this member is."""
+    """The answer says how far this member is."""
     raft = follower((1, 1, 1, 1), commit=3)
     ready = raft.step(2, piece(2, 1, 0, b"whole!"))
     assert ready.install is None
@@ -242,7 +242,7 @@ def test_a_snapshot_of_what_is_committed_already_changes_nothing() -> None:
 
 
 def test_a_snapshot_that_the_log_agrees_with_keeps_what_follows_it() -> None:
-    """P24: throwing the suffix away would take back what was acknowledged."""
+    """Throwing the suffix away would take back what was acknowledged."""
     raft = follower((1, 1, 2, 2), commit=1)
     ready = raft.step(2, piece(3, 2, 0, b"whole!"))
     assert ready.install is None

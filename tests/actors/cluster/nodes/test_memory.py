@@ -1,4 +1,4 @@
-"""P34: if nothing can be committed, 1 GB of commands is refused at once and memory stays limited.
+"""If nothing can be committed, 1 GB of commands is refused at once and memory stays limited.
 
 Each runs in a process of its own, whose largest size in memory is what the system measured.
 """
@@ -111,7 +111,7 @@ def told(story: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("at_once", ["one at a time", "many at once"])
-def test_p34_an_isolated_leader_that_is_offered_1_gb_stays_bounded_and_refuses(at_once: str) -> None:
+def test_an_isolated_leader_that_is_offered_1_gb_stays_bounded_and_refuses(at_once: str) -> None:
     """What comes at once is in memory at once, and a copy of what is taken; the rest is gone when it is refused."""
     found = told(at_once)
     assert LIMIT // 2 < found["kept"] <= LIMIT + 1000
@@ -124,7 +124,7 @@ def test_p34_an_isolated_leader_that_is_offered_1_gb_stays_bounded_and_refuses(a
 
 
 @pytest.mark.parametrize("story", ["front door", pytest.param("front door, 1 GB", marks=pytest.mark.extended)])
-def test_p34_a_front_door_without_a_leader_takes_no_more_than_its_queue_and_refuses(story: str) -> None:
+def test_a_front_door_without_a_leader_takes_no_more_than_its_queue_and_refuses(story: str) -> None:
     found = told(story)
     assert QUEUE_BYTES // 2 < found["kept"] <= QUEUE_BYTES
     assert found["grown"] < 8 * QUEUE_BYTES, f"{found['grown'] // MIB} MiB"
