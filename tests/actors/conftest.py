@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 
 @pytest.fixture
-def yard() -> Iterator[Yard]:
+def yard() -> Iterator[CheckedYard]:
     """Five nodes of capacity 100, a leader, and nothing to do."""
-    with Yard(seed=1) as started:
+    with CheckedYard(seed=1) as started:
         started.settle()
         yield started

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.messages import ORCHESTRATOR, LinkPolicy, cluster_actor
@@ -30,9 +30,9 @@ pytestmark = pytest.mark.release("long-tests")
 
 
 @pytest.fixture(params=["virtual", "live"])
-def clocked(request: pytest.FixtureRequest) -> Iterator[Yard]:
+def clocked(request: pytest.FixtureRequest) -> Iterator[CheckedYard]:
     system = Virtual(seed=1, raise_crashes=True) if request.param == "virtual" else Live(seed=1)
-    with Yard(system, checked=request.param == "virtual") as yard:
+    with CheckedYard(system, checked=request.param == "virtual") as yard:
         yard.begin()
         yield yard
 
@@ -45,7 +45,7 @@ def test_a_cluster_can_be_asked_as_soon_as_it_is_started(clock: type[Virtual] | 
         assert system.ask(cluster_actor("0"), call, timeout_s=30)["status"] == "executed"
 
 
-def test_a_request_to_the_wrong_actor_says_which_one_answers_it(clocked: Yard):
+def test_a_request_to_the_wrong_actor_says_which_one_answers_it(clocked: CheckedYard):
     with pytest.raises(InvalidRequest, match="DescribeTasks is not answered here") as to_orchestrator:
         clocked.system.ask(ORCHESTRATOR, DescribeTasks(service="web"))
     with pytest.raises(InvalidRequest, match="ListClusters is not answered here") as to_cluster:
@@ -54,24 +54,24 @@ def test_a_request_to_the_wrong_actor_says_which_one_answers_it(clocked: Yard):
     assert hints == ("send it to a cluster: cluster_actor(ID)", "send it to ORCHESTRATOR")
 
 
-def test_a_class_sent_as_a_request_is_refused(clocked: Yard):
+def test_a_class_sent_as_a_request_is_refused(clocked: CheckedYard):
     for actor in (ORCHESTRATOR, cluster_actor("0")):
         with pytest.raises(InvalidRequest, match="ListClusters is a class") as refused:
             clocked.system.ask(actor, ListClusters)
         assert refused.value.hint == "send an instance of it: ListClusters()"
 
 
-def services(yard: Yard) -> dict[str, int]:
+def services(yard: CheckedYard) -> dict[str, int]:
     return {service["name"]: service["placed"] for service in yard.picture()["services"]}
 
 
-def test_a_call_is_executed_and_spread(clocked: Yard):
+def test_a_call_is_executed_and_spread(clocked: CheckedYard):
     answer = clocked.submit(web=25)
     assert answer["status"] == "executed"
     assert set(answer["load_distribution"].values()) == {5}
 
 
-def test_a_leader_that_nobody_hears_is_replaced_with_its_replicas(clocked: Yard):
+def test_a_leader_that_nobody_hears_is_replaced_with_its_replicas(clocked: CheckedYard):
     clocked.submit(web=25)
     old = clocked.picture()["leader"]
     clocked.cut(*clocked.outgoing(clocked.leader()))
@@ -83,7 +83,7 @@ def test_a_leader_that_nobody_hears_is_replaced_with_its_replicas(clocked: Yard)
     assert clocked.submit(web=30)["status"] == "executed"
 
 
-def test_nodes_join_and_leave(clocked: Yard):
+def test_nodes_join_and_leave(clocked: CheckedYard):
     clocked.submit(web=25)
     clocked.ask(AddNodeRequest(name="extra"))
     clocked.until(lambda: len(clocked.picture()["nodes"]) == 6)
@@ -92,7 +92,7 @@ def test_nodes_join_and_leave(clocked: Yard):
     clocked.until(lambda: services(clocked) == {"web": 25})
 
 
-def test_a_service_is_made_changed_and_removed_by_its_name(clocked: Yard):
+def test_a_service_is_made_changed_and_removed_by_its_name(clocked: CheckedYard):
     made = clocked.ask(ChangeService(service="web", body={"image": "nginx", "replicas": 10}))
     assert (made["version"], made["spec"]) == (1, {"image": "nginx", "replicas": 10})
     clocked.until(lambda: services(clocked) == {"web": 10})
@@ -103,7 +103,7 @@ def test_a_service_is_made_changed_and_removed_by_its_name(clocked: Yard):
     clocked.until(lambda: services(clocked) == {})
 
 
-def test_a_drained_node_is_empty_when_its_replicas_run_elsewhere(clocked: Yard):
+def test_a_drained_node_is_empty_when_its_replicas_run_elsewhere(clocked: CheckedYard):
     clocked.submit(web=25)
     node = clocked.picture()["nodes"][0]["address"]
     answer = clocked.ask(UpdateNodeRequest(node=node, body={"availability": "drain", "drain": {"max_parallel": 2}}))
@@ -112,7 +112,7 @@ def test_a_drained_node_is_empty_when_its_replicas_run_elsewhere(clocked: Yard):
     clocked.until(lambda: services(clocked) == {"web": 25})
 
 
-def test_devices_and_profiles_are_the_same_on_both_clocks(clocked: Yard):
+def test_devices_and_profiles_are_the_same_on_both_clocks(clocked: CheckedYard):
     node = clocked.picture()["nodes"][0]["address"]
     clocked.ask(UpdateNodeRequest(node=node, body={"resources": {"gpus": 2}, "gpu_model": "T4"}))
     kept = {"gpus": 1, "gpu_milli": 400, "gpu_models": ["T4"]}
@@ -125,7 +125,7 @@ def test_devices_and_profiles_are_the_same_on_both_clocks(clocked: Yard):
     assert sorted(task["gpus"]["devices"] for task in tasks) == [[0], [0], [1], [1]]
 
 
-def test_a_job_runs_to_its_end_and_what_fails_starts_again_after_its_delay(clocked: Yard):
+def test_a_job_runs_to_its_end_and_what_fails_starts_again_after_its_delay(clocked: CheckedYard):
     body = {"mode": "replicated-job", "replicas": 6, "max_concurrent": 3, "simulate": {"run_s": 0.1}}
     clocked.ask(ChangeService(service="sum", body=body))
     failing = {"replicas": 1, "simulate": {"run_s": 0.1, "exit_code": 1}, "restart": {"delay_s": 0.2}}
@@ -134,7 +134,7 @@ def test_a_job_runs_to_its_end_and_what_fails_starts_again_after_its_delay(clock
     clocked.until(lambda: len(clocked.ask(DescribeService(service="web"))["history"]) >= 2)
 
 
-def test_a_bad_version_is_rolled_back_and_a_good_one_stays(clocked: Yard):
+def test_a_bad_version_is_rolled_back_and_a_good_one_stays(clocked: CheckedYard):
     policy = {"parallelism": 2, "monitor_s": 0.2, "failure_action": "rollback"}
     body = {"replicas": 6, "image": "a", "update": policy, "rollback": {"monitor_s": 0.2}}
 
@@ -151,7 +151,7 @@ def test_a_bad_version_is_rolled_back_and_a_good_one_stays(clocked: Yard):
     assert (update()["spec"]["image"], update()["placed"]) == ("c", 6)
 
 
-def test_a_crashed_node_comes_back(clocked: Yard):
+def test_a_crashed_node_comes_back(clocked: CheckedYard):
     clocked.submit(web=25)
     clocked.crash_node(clocked.leader())
     clocked.until(lambda: clocked.picture()["leader"])
@@ -159,7 +159,7 @@ def test_a_crashed_node_comes_back(clocked: Yard):
     assert services(clocked) == {"web": 25, "db": 5}
 
 
-def test_slow_links_that_lose_messages_still_carry_the_calls(clocked: Yard):
+def test_slow_links_that_lose_messages_still_carry_the_calls(clocked: CheckedYard):
     policy = LinkPolicy(delay_s=0.01, jitter_s=0.005, loss=0.05, duplicate=0.05, reorder=0.1)
     for source in clocked.names():
         for target in clocked.names():
@@ -170,7 +170,7 @@ def test_slow_links_that_lose_messages_still_carry_the_calls(clocked: Yard):
     assert services(clocked) == {f"s{number}": number for number in range(20)}
 
 
-def test_clusters_come_and_go(clocked: Yard):
+def test_clusters_come_and_go(clocked: CheckedYard):
     clocked.ask(CreateClusterRequest(cluster=None, nodes=(AddNodeRequest(),) * 3), ORCHESTRATOR)
     clocked.until(lambda: clocked.picture("1")["leader"])
     assert clocked.submit(cluster="1", web=3)["status"] == "executed"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from checked_yard import CheckedYard
 from convergence import node_for_one_more, why_not_converged
-from yard import Yard
 
 from raftyard.actors.leader.services import planner
 from raftyard.actors.requests import AddNodeRequest, ChangeService, ChangeSettings
@@ -16,18 +16,18 @@ from raftyard.actors.state.values.number_runs import PLAN, pack
 
 @pytest.fixture
 def small() -> Any:
-    with Yard(seed=1, capacity=4, nodes=3) as yard:
+    with CheckedYard(seed=1, capacity=4, nodes=3) as yard:
         yard.settle()
         yield yard
 
 
-def put(yard: Yard, name: str, **spec: Any) -> None:
+def put(yard: CheckedYard, name: str, **spec: Any) -> None:
     yard.ask(ChangeService(service=name, body=spec))
     yard.settle()
 
 
 @pytest.mark.slow
-def test_the_check_finds_pending_replicas_that_a_node_could_run(small: Yard, monkeypatch: pytest.MonkeyPatch):
+def test_the_check_finds_pending_replicas_that_a_node_could_run(small: CheckedYard, monkeypatch: pytest.MonkeyPatch):
     put(small, "web", replicas=14)
     assert why_not_converged(small.state(), small.running()) is None
     monkeypatch.setattr(planner.RepairQueue, "next_plan", lambda *_: (None, False))
@@ -37,7 +37,9 @@ def test_the_check_finds_pending_replicas_that_a_node_could_run(small: Yard, mon
 
 
 @pytest.mark.slow
-def test_the_check_finds_pending_replicas_that_could_preempt_others(small: Yard, monkeypatch: pytest.MonkeyPatch):
+def test_the_check_finds_pending_replicas_that_could_preempt_others(
+    small: CheckedYard, monkeypatch: pytest.MonkeyPatch
+):
     put(small, "low", replicas=12, priority=10)
     put(small, "high", replicas=2, priority=90)
     state = small.state()
@@ -53,7 +55,7 @@ def test_the_check_finds_pending_replicas_that_could_preempt_others(small: Yard,
     assert small.state().why_waiting("low").startswith("preempted by high; no room: 2 of 12")
 
 
-def test_a_task_that_runs_and_should_not_is_found(small: Yard):
+def test_a_task_that_runs_and_should_not_is_found(small: CheckedYard):
     put(small, "web", replicas=3)
     running = small.running()
     running["node_0"] = [*running["node_0"], 99]
@@ -65,7 +67,7 @@ def test_a_task_that_runs_and_should_not_is_found(small: Yard):
 
 @pytest.mark.slow
 def test_a_plan_that_the_state_refuses_again_and_again_is_proposed_once_a_tick(
-    small: Yard, monkeypatch: pytest.MonkeyPatch
+    small: CheckedYard, monkeypatch: pytest.MonkeyPatch
 ):
     """Whatever is wrong with a planner: the same again at once fills the log, and virtual time would stand still."""
     put(small, "web", replicas=3)

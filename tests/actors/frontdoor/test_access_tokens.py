@@ -19,7 +19,7 @@ from raftyard.actors.system import Virtual
 FIRST, SECOND = "raftyard_first-and-long-enough", "raftyard_second-and-long-enough"
 
 
-class Yard:
+class TokenCluster:
     def __init__(self, system: Virtual) -> None:
         self.system = system
         self.table = TokenTable(lambda: system.wall_ns // 1_000_000)
@@ -37,12 +37,12 @@ class Yard:
 
 
 @pytest.fixture
-def yard() -> Iterator[Yard]:
+def yard() -> Iterator[TokenCluster]:
     with Virtual(seed=1) as system:
-        yield Yard(system)
+        yield TokenCluster(system)
 
 
-def test_a_token_is_valid_until_it_is_replaced_or_removed(yard: Yard) -> None:
+def test_a_token_is_valid_until_it_is_replaced_or_removed(yard: TokenCluster) -> None:
     made = yard.create()
     assert (made["token"], made["rights"], made["expires_at"]) == (FIRST, ["read"], None)
     found = yard.table.find(FIRST)
@@ -57,7 +57,7 @@ def test_a_token_is_valid_until_it_is_replaced_or_removed(yard: Yard) -> None:
 
 
 @pytest.mark.slow
-def test_a_token_expires_and_so_does_the_one_that_replaces_it(yard: Yard) -> None:
+def test_a_token_expires_and_so_does_the_one_that_replaces_it(yard: TokenCluster) -> None:
     yard.create(expires="60s")
     yard.system.run(59)
     assert yard.is_valid(FIRST)
@@ -73,7 +73,7 @@ def test_a_token_expires_and_so_does_the_one_that_replaces_it(yard: Yard) -> Non
     assert not yard.is_valid(SECOND)
 
 
-def test_a_token_is_only_shown_once_and_its_hash_never(yard: Yard) -> None:
+def test_a_token_is_only_shown_once_and_its_hash_never(yard: TokenCluster) -> None:
     yard.create()
     listed = repr(yard.ask(DescribeTokens()))
     assert "viewer" in listed and FIRST not in listed and digest_of(FIRST) not in listed
@@ -99,13 +99,13 @@ def test_a_snapshot_contains_the_tokens() -> None:
         ({"rights": ["read"]}, "$"),
     ],
 )
-def test_an_invalid_request_says_where(yard: Yard, body: dict[str, Any], path: str) -> None:
+def test_an_invalid_request_says_where(yard: TokenCluster, body: dict[str, Any], path: str) -> None:
     with pytest.raises(errors.InvalidRequest) as caught:
         yard.ask(CreateToken(body=body, secret=FIRST))
     assert caught.value.path == path
 
 
-def test_a_name_is_taken_once_and_unknown_ones_are_not_found(yard: Yard) -> None:
+def test_a_name_is_taken_once_and_unknown_ones_are_not_found(yard: TokenCluster) -> None:
     yard.create()
     with pytest.raises(errors.Conflict, match="there is already a token viewer"):
         yard.create(secret=SECOND)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors import Virtual
 from raftyard.actors.errors import QueueFull, RaftyardError
@@ -65,7 +65,7 @@ def test_the_newest_twenty_claims_are_remembered_and_one_a_node_is_current():
 
 @pytest.mark.slow
 def test_a_node_takes_its_cuts_with_it_and_its_successor_finds_whole_links():
-    with Yard(seed=5) as yard:
+    with CheckedYard(seed=5) as yard:
         yard.settle()
         leader = yard.leader()
         node = next(name for name in yard.names() if name != leader)
@@ -80,7 +80,7 @@ def test_a_node_takes_its_cuts_with_it_and_its_successor_finds_whole_links():
 
 @pytest.mark.slow
 def test_a_retry_of_an_executed_call_is_answered_at_once():
-    with Yard(seed=6) as yard:
+    with CheckedYard(seed=6) as yard:
         body = {"containers": [{"name": "web", "replicas": 5}]}
         yard.ask(SubmitServiceCall(body=body, idempotency_key="k", wait_s=5.0))
         before = yard.now
@@ -89,7 +89,7 @@ def test_a_retry_of_an_executed_call_is_answered_at_once():
 
 
 def test_the_front_door_follows_no_leader_that_has_crashed():
-    with Yard(seed=7) as yard:
+    with CheckedYard(seed=7) as yard:
         yard.settle()
         yard.crash_node(yard.leader())
         yard.run(0.02)
@@ -99,7 +99,7 @@ def test_the_front_door_follows_no_leader_that_has_crashed():
 
 @pytest.mark.parametrize("change", [AddNodeRequest(capacity=3), RemoveNodeRequest(address="node_0", accept_loss=True)])
 def test_a_change_that_finds_the_queue_full_is_refused_and_the_front_door_lives_on(change: Any):
-    with Yard(seed=8, queue_limit=2) as yard:
+    with CheckedYard(seed=8, queue_limit=2) as yard:
         yard.settle()
         leader = yard.leader()
         yard.cut(*[(name, leader) for name in yard.names() if name != leader])
@@ -118,7 +118,7 @@ def test_a_change_that_finds_the_queue_full_is_refused_and_the_front_door_lives_
     ],
 )
 def test_a_request_that_fails_here_is_answered_and_ends_no_actor(order: Any, actor: str):
-    with Yard(Virtual(seed=9), nodes=3) as yard:
+    with CheckedYard(Virtual(seed=9), nodes=3) as yard:
         yard.settle()
         for _ in range(5):
             with pytest.raises(RaftyardError, match="failed here"):

@@ -3,7 +3,7 @@
 from collections import Counter
 from typing import get_args, get_origin, get_type_hints
 
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors import requests
 from raftyard.actors.cluster import MISDIRECTED
@@ -20,7 +20,7 @@ def test_every_request_has_exactly_one_handler():
     passed_on = [kind for kind in wanted if issubclass(kind, requests.CommandRequest)]
     passed_on.remove(requests.RollBackService)  # Its command is chosen first.
 
-    with Yard() as yard:
+    with CheckedYard() as yard:
         marked = [kind for part in yard.front()._parts.all for kind in part.handlers()]
 
     handlers = Counter([*marked, *passed_on, *MISDIRECTED])
@@ -36,7 +36,7 @@ def test_workers_cannot_ask_the_questions_whose_answers_contain_secrets():
 
 def test_a_handler_promises_what_its_request_declares():
     """mypy compares a handler with its own annotation, and clients rely on the request's."""
-    with Yard() as yard:
+    with CheckedYard() as yard:
         handlers = {kind: handler for part in yard.front()._parts.all for kind, handler in part.handlers().items()}
     promised = {
         kind: get_args(answer)[0]

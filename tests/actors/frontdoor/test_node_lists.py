@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.messages import DescribeNode
 from raftyard.actors.requests import DescribeLinks, DescribeLoads, DescribeVoters, SubmitServiceCall
@@ -11,7 +11,7 @@ from raftyard.actors.requests import DescribeLinks, DescribeLoads, DescribeVoter
 
 @pytest.mark.slow
 def test_an_isolated_leader_shows_how_old_its_load_is():
-    with Yard() as yard:
+    with CheckedYard() as yard:
         yard.begin()
         yard.submit(web=25)
         old = yard.leader()
@@ -33,7 +33,7 @@ def test_an_isolated_leader_shows_how_old_its_load_is():
 
 @pytest.mark.slow
 def test_a_worker_without_a_leader_shows_how_old_its_load_is():
-    with Yard(nodes=7) as yard:
+    with CheckedYard(nodes=7) as yard:
         yard.begin()
         workers = [node for node in yard.picture()["nodes"] if not node["votes"]]
         assert [node["stats"]["state"] for node in workers] == ["WORKER", "WORKER"]
@@ -48,7 +48,7 @@ def test_a_worker_without_a_leader_shows_how_old_its_load_is():
 
 
 def test_only_voters_are_shown_side_by_side_each_with_its_newest_entries():
-    with Yard(nodes=7) as yard:
+    with CheckedYard(nodes=7) as yard:
         yard.begin()
 
         shown = yard.ask(DescribeVoters(last=3))
@@ -60,7 +60,7 @@ def test_only_voters_are_shown_side_by_side_each_with_its_newest_entries():
 
 
 def test_the_load_of_all_nodes_is_one_answer_of_the_leader():
-    with Yard(nodes=7) as yard:
+    with CheckedYard(nodes=7) as yard:
         yard.begin()
         yard.submit(web=14)
 
@@ -72,7 +72,7 @@ def test_the_load_of_all_nodes_is_one_answer_of_the_leader():
 
 
 def test_links_are_listed_in_pages_with_their_statistics():
-    with Yard(nodes=3) as yard:
+    with CheckedYard(nodes=3) as yard:
         yard.begin()
         yard.cut(("node_0", "node_2"))
 
@@ -87,7 +87,7 @@ def test_links_are_listed_in_pages_with_their_statistics():
 
 @pytest.mark.slow
 def test_a_node_shows_its_present_log_also_after_entries_were_replaced():
-    with Yard() as yard:
+    with CheckedYard() as yard:
         yard.begin()
         old = yard.leader()
         seen = set()

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from checked_yard import CheckedYard
 from cluster_hosts import ClusterHosts
-from yard import Yard
 
 from raftyard.actors import Virtual
 from raftyard.actors.errors import Unavailable
@@ -110,7 +110,7 @@ def test_a_disk_is_named_once_by_whoever_knows_most() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [errno.ENOSPC, errno.EROFS])
 def test_nodes_that_come_and_go_meanwhile_are_recorded_later(tmp_path: Path, number: int) -> None:
-    with Yard(nodes=4, data=tmp_path) as yard:
+    with CheckedYard(nodes=4, data=tmp_path) as yard:
         yard.settle()
         with refused_files(number):
             yard.ask(AddNodeRequest(name="late"))
@@ -136,7 +136,7 @@ def test_storage_is_only_used_once_it_is_recorded(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_cluster_that_was_created_meanwhile_starts_later(tmp_path: Path) -> None:
-    with Yard(nodes=1, data=tmp_path) as yard:
+    with CheckedYard(nodes=1, data=tmp_path) as yard:
         yard.settle()
         with refused_files():
             with pytest.raises(Unavailable, match="free some space"):
@@ -150,7 +150,7 @@ def test_a_cluster_that_was_created_meanwhile_starts_later(tmp_path: Path) -> No
 
 @pytest.mark.slow
 def test_a_host_that_keeps_crashing_is_not_given_up_and_runs_nodes_again() -> None:
-    with Yard(Virtual(seed=1), nodes=3) as yard:
+    with CheckedYard(Virtual(seed=1), nodes=3) as yard:
         yard.settle()
         for _ in range(6):
             yard.until(lambda: yard.system.is_alive(HOST))

@@ -10,7 +10,7 @@ from threading import Thread
 
 import msgspec
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors import AddNodeRequest, RemoveNodeRequest, Virtual
 from raftyard.actors.frontdoor import Home
@@ -85,7 +85,7 @@ def test_a_start_on_another_port_moves_no_node_to_a_port_that_there_is_not(
 
 def test_a_cluster_whose_home_is_lost_keeps_its_nodes_files_and_says_what_to_do(tmp_path: Path) -> None:
     data = DataFolder(tmp_path)
-    with Yard(Virtual(seed=1, raise_crashes=True), data=data, nodes=3) as yard:
+    with CheckedYard(Virtual(seed=1, raise_crashes=True), data=data, nodes=3) as yard:
         yard.settle()
     home = tmp_path / "0" / "home.json"
     home.unlink()
@@ -139,7 +139,7 @@ def test_a_node_that_was_removed_and_added_again_is_heard_though_the_clock_was_s
 ) -> None:
     data = DataFolder(tmp_path)
     monkeypatch.setattr(CLOCK, lambda: 1_900_000_000.0)
-    with Yard(Virtual(seed=1, raise_crashes=True), data=data, nodes=3) as yard:
+    with CheckedYard(Virtual(seed=1, raise_crashes=True), data=data, nodes=3) as yard:
         yard.settle()
         name = next(name for name in yard.names() if name != yard.leader())
         yard.ask(RemoveNodeRequest(address=name))

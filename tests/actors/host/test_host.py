@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors import Cluster, ClusterSettings, Home, Virtual
 from raftyard.actors.messages import HOST, ClusterSpec, NodeSpec, cluster_actor, node_actor
@@ -21,7 +21,7 @@ class BrokenRuntime:
 
 @pytest.mark.slow
 def test_an_engine_that_always_crashes_does_not_end_the_nodes():
-    with Yard(Virtual(seed=1), engines={"container": BrokenRuntime()}, home="home") as yard:
+    with CheckedYard(Virtual(seed=1), engines={"container": BrokenRuntime()}, home="home") as yard:
         yard.run(10)
         assert yard.system.is_alive(HOST)
         assert yard.ask(AddNodeRequest(name="late"))["id"] == "late"
@@ -29,7 +29,7 @@ def test_an_engine_that_always_crashes_does_not_end_the_nodes():
 
 
 def test_nodes_run_on_while_the_host_starts_anew_and_it_learns_what_should_run():
-    with Yard(Virtual(seed=1)) as yard:
+    with CheckedYard(Virtual(seed=1)) as yard:
         yard.settle()
         lives = {name: yard.node(name).context.incarnation for name in yard.names()}
         yard.crash(HOST)
@@ -42,7 +42,7 @@ def test_nodes_run_on_while_the_host_starts_anew_and_it_learns_what_should_run()
 
 
 def test_a_cluster_that_is_starting_answers_once_all_nodes_are_accessible():
-    with Yard(seed=1) as yard:
+    with CheckedYard(seed=1) as yard:
         assert all(node["accessible"] for node in yard.ask(DescribeCluster())["nodes"])
 
 

@@ -1,8 +1,8 @@
 """Reports share log entries, and neither they nor assignments wait for long."""
 
 import pytest
+from checked_yard import CheckedYard
 from engine_yard import EngineYard
-from yard import Yard
 
 from raftyard.actors.messages import LinkPolicy, SetLinkPolicy, agent_actor, link_actor
 from raftyard.actors.requests import ChangeService
@@ -10,7 +10,7 @@ from raftyard.actors.system import Statistics
 
 
 @pytest.mark.parametrize(("delay_s", "steps"), [(0.005, [5]), (0.03, [4, 5])])
-def test_reports_wait_for_that_of_a_slower_node_unless_it_is_late(yard: Yard, delay_s: float, steps: list[int]):
+def test_reports_wait_for_that_of_a_slower_node_unless_it_is_late(yard: CheckedYard, delay_s: float, steps: list[int]):
     leader = yard.leader()
     slow = next(name for name in yard.names() if name != leader)
     yard.system.send(link_actor("0", slow, leader), SetLinkPolicy(policy=LinkPolicy(delay_s=delay_s)))

@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.messages import Submit, node_actor
 from raftyard.actors.state.values import commands
 
 
 @pytest.fixture
-def rounds(yard: Yard, monkeypatch: pytest.MonkeyPatch) -> list[float]:
+def rounds(yard: CheckedYard, monkeypatch: pytest.MonkeyPatch) -> list[float]:
     """When the leader's loop goes a round."""
     found: list[float] = []
     loop = yard.node(yard.leader()).loop
@@ -26,7 +26,7 @@ def rounds(yard: Yard, monkeypatch: pytest.MonkeyPatch) -> list[float]:
     return found
 
 
-def submit(yard: Yard, *wanted: Any) -> None:
+def submit(yard: CheckedYard, *wanted: Any) -> None:
     """Commands from the outside to the leader, all at once: they are one proposal, and applied in one go."""
     leader = node_actor("0", yard.leader())
     for command in wanted:
@@ -34,7 +34,7 @@ def submit(yard: Yard, *wanted: Any) -> None:
         yard.system.send(leader, message)
 
 
-def status(yard: Yard, term: int | None = None) -> commands.SetNodeStatus:
+def status(yard: CheckedYard, term: int | None = None) -> commands.SetNodeStatus:
     """That a follower is down; refused if it is not of the leader's term."""
     leader = yard.leader()
     follower = next(name for name in yard.names() if name != leader)
@@ -43,7 +43,7 @@ def status(yard: Yard, term: int | None = None) -> commands.SetNodeStatus:
 
 
 @pytest.mark.slow
-def test_refused_commands_cost_no_round_beyond_the_ticks(yard: Yard, rounds: list[float]):
+def test_refused_commands_cost_no_round_beyond_the_ticks(yard: CheckedYard, rounds: list[float]):
     before = yard.node(yard.leader()).applied
     for _ in range(50):
         submit(yard, status(yard, term=0))
@@ -53,7 +53,7 @@ def test_refused_commands_cost_no_round_beyond_the_ticks(yard: Yard, rounds: lis
 
 
 @pytest.mark.slow
-def test_every_command_that_changes_something_is_looked_at_at_once(yard: Yard, rounds: list[float]):
+def test_every_command_that_changes_something_is_looked_at_at_once(yard: CheckedYard, rounds: list[float]):
     for _ in range(10):
         before = len(rounds)
         submit(yard, status(yard))  # it is heard, so the loop takes it back at once
@@ -61,7 +61,7 @@ def test_every_command_that_changes_something_is_looked_at_at_once(yard: Yard, r
         assert len(rounds) > before
 
 
-def test_a_refusal_does_not_hide_the_change_before_it(yard: Yard, rounds: list[float]):
+def test_a_refusal_does_not_hide_the_change_before_it(yard: CheckedYard, rounds: list[float]):
     yard.run(0.05)
     before, node = len(rounds), yard.node(yard.leader())
     applied = node.applied

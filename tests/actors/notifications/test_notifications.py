@@ -4,9 +4,9 @@ import json
 from typing import Any
 
 import pytest
+from checked_yard import CheckedYard
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
-from yard import Yard
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.frontdoor.status import notifications
@@ -69,7 +69,7 @@ class Both:
 def crash_loop(phase_s: float) -> None:
     """Three phases of crashes, each with a new leader, and a new front door that remembers nothing."""
     receiver = Receiver()
-    with Yard(nodes=3, sender=receiver) as yard:
+    with CheckedYard(nodes=3, sender=receiver) as yard:
         yard.begin()
         yard.ask(AddReceiver(url=URL))
         change(yard, **CRASHES)
@@ -122,7 +122,7 @@ def test_output_arrives_without_the_secrets_of_the_service(cluster: str) -> None
 
 def test_a_receiver_that_does_not_answer_is_tried_less_and_less_often_and_the_status_says_so() -> None:
     receiver, well = Receiver(), Receiver()
-    with Yard(nodes=1, sender=Both(away=receiver, well=well)) as yard:
+    with CheckedYard(nodes=1, sender=Both(away=receiver, well=well)) as yard:
         yard.begin()
         yard.ask(AddReceiver(url="https://away.test/T0P-SECRET"))
         yard.ask(AddReceiver(url="https://well.test/T0P-SECRET"))
@@ -147,7 +147,7 @@ def test_a_receiver_that_does_not_answer_is_tried_less_and_less_often_and_the_st
 
 def test_a_corrected_url_is_used_at_once() -> None:
     wrong, right = Receiver(), Receiver()
-    with Yard(nodes=1, sender=Both(wrong=wrong, right=right)) as yard:
+    with CheckedYard(nodes=1, sender=Both(wrong=wrong, right=right)) as yard:
         yard.begin()
         yard.ask(AddReceiver(name="ops", url="https://wrong.test/"))
         wrong.problem = "it answers with status 404"
@@ -164,7 +164,7 @@ def test_a_corrected_url_is_used_at_once() -> None:
 def test_a_message_that_never_arrives_does_not_hold_up_the_others_forever(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(notifications, "OLDEST_MS", 60_000)
     receiver = Receiver()
-    with Yard(nodes=1, sender=receiver) as yard:
+    with CheckedYard(nodes=1, sender=receiver) as yard:
         yard.begin()
         yard.ask(AddReceiver(url=URL))
         receiver.problem = "it answers with status 400"
@@ -204,7 +204,7 @@ def test_the_next_host_that_leads_sends_what_the_last_one_may_have_sent_with_the
 
 def test_heartbeats_are_sent_while_all_is_well() -> None:
     monitor = Receiver()
-    with Yard(nodes=1, sender=monitor) as yard:
+    with CheckedYard(nodes=1, sender=monitor) as yard:
         yard.begin()
         assert yard.ask(AddReceiver(url=URL, is_heartbeat=True))["name"] == "heartbeat-hooks.test"
         yard.run(65)
@@ -223,7 +223,7 @@ def test_heartbeats_are_sent_while_all_is_well() -> None:
 
 def test_a_warning_only_stops_heartbeats_until_it_has_reached_somebody_and_an_error_always_does() -> None:
     monitor, chat = Receiver(), Receiver()
-    with Yard(nodes=1, sender=Both(monitor=monitor, chat=chat)) as yard:
+    with CheckedYard(nodes=1, sender=Both(monitor=monitor, chat=chat)) as yard:
 
         def count_beats(for_s: float) -> int:
             before = monitor.beats
@@ -252,7 +252,7 @@ def test_a_monitor_that_does_not_answer_is_a_problem_until_it_does(monkeypatch: 
     monkeypatch.setattr(notifications, "REPORTED_AFTER_S", 15)
     monitor = Receiver()
     monitor.problem = "it answers with status 404"
-    with Yard(nodes=1, sender=monitor) as yard:
+    with CheckedYard(nodes=1, sender=monitor) as yard:
         yard.begin()
         yard.ask(AddReceiver(name="monitor", url=URL, is_heartbeat=True))
         yard.run(35)
@@ -265,7 +265,7 @@ def test_a_monitor_that_does_not_answer_is_a_problem_until_it_does(monkeypatch: 
 
 
 def test_the_url_is_nowhere_in_full() -> None:
-    with Yard(nodes=1, sender=Receiver()) as yard:
+    with CheckedYard(nodes=1, sender=Receiver()) as yard:
         yard.begin()
         added = yard.ask(AddReceiver(url=URL))
         listed = yard.ask(DescribeReceivers())["results"]
@@ -283,7 +283,7 @@ def test_the_url_is_nowhere_in_full() -> None:
 def test_errors_about_a_url_do_not_contain_it() -> None:
     receiver = Receiver()
     receiver.problem = "apprise does not support this URL"
-    with Yard(nodes=1, sender=receiver) as yard:
+    with CheckedYard(nodes=1, sender=receiver) as yard:
         yard.begin()
         for url in (URL, f"https://[{SECRET}", f"{SECRET}", f"https://x.test/{SECRET * 300}", f"https:///{SECRET}"):
             with pytest.raises(RaftyardError) as error:
@@ -293,7 +293,7 @@ def test_errors_about_a_url_do_not_contain_it() -> None:
 
 def test_after_the_last_receiver_nothing_is_remembered() -> None:
     receiver = Receiver()
-    with Yard(nodes=1, sender=receiver) as yard:
+    with CheckedYard(nodes=1, sender=receiver) as yard:
         yard.begin()
         yard.ask(AddReceiver(url=URL))
         change(yard, reservations={"gpus": 1})
@@ -309,5 +309,5 @@ def test_after_the_last_receiver_nothing_is_remembered() -> None:
         assert receiver.titles == 2 * ["1 replica of web cannot be placed: no node is suitable."] + ["web was removed."]
 
 
-def change(yard: Yard, service: str = "web", **spec: Any) -> None:
+def change(yard: CheckedYard, service: str = "web", **spec: Any) -> None:
     yard.ask(ChangeService(service=service, body={"replicas": 1, **spec}))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 import pytest
+from checked_yard import CheckedYard
 from ports_of_others import PortsOfOthers
-from yard import Yard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, PortInUse, UnknownCluster
 from raftyard.actors.messages import ORCHESTRATOR
@@ -19,21 +19,21 @@ from raftyard.actors.requests import (
 )
 
 
-def create(yard: Yard, cluster: str | None = None, nodes: int = 3, **how: object) -> str:
+def create(yard: CheckedYard, cluster: str | None = None, nodes: int = 3, **how: object) -> str:
     request = CreateClusterRequest(cluster=cluster, nodes=(AddNodeRequest(),) * nodes, **how)
     return str(yard.ask(request, ORCHESTRATOR)["id"])
 
 
-def clusters(yard: Yard) -> tuple[str, ...]:
+def clusters(yard: CheckedYard) -> tuple[str, ...]:
     return tuple(yard.ask(ListClusters(), ORCHESTRATOR))
 
 
-def addresses(yard: Yard, cluster: str) -> list[str]:
+def addresses(yard: CheckedYard, cluster: str) -> list[str]:
     return [node["address"] for node in yard.picture(cluster)["nodes"]]
 
 
 @pytest.mark.slow
-def test_a_new_cluster_elects_a_leader_and_takes_calls_while_the_others_go_on(yard: Yard):
+def test_a_new_cluster_elects_a_leader_and_takes_calls_while_the_others_go_on(yard: CheckedYard):
     assert [create(yard), create(yard)] == ["1", "2"]
     for number, cluster in enumerate(clusters(yard)):
         yard.settle(cluster=cluster)
@@ -45,7 +45,7 @@ def test_a_new_cluster_elects_a_leader_and_takes_calls_while_the_others_go_on(ya
 @pytest.mark.slow
 def test_each_further_cluster_has_the_next_free_hundred_of_ports():
     ports = PortsOfOthers(8202)
-    with Yard(ports=ports) as yard:
+    with CheckedYard(ports=ports) as yard:
         yard.settle()
         create(yard)
         create(yard)
@@ -59,7 +59,7 @@ def test_each_further_cluster_has_the_next_free_hundred_of_ports():
 
 def test_a_port_that_was_asked_for_and_is_taken_makes_no_cluster():
     ports = PortsOfOthers(9002)
-    with Yard(ports=ports) as yard:
+    with CheckedYard(ports=ports) as yard:
         yard.settle()
         wanted = (AddNodeRequest(port=9001), AddNodeRequest(port=9002))
         with pytest.raises(PortInUse, match="9002"):
@@ -68,7 +68,7 @@ def test_a_port_that_was_asked_for_and_is_taken_makes_no_cluster():
 
 
 @pytest.mark.slow
-def test_a_removed_cluster_is_gone_with_all_its_actors(yard: Yard):
+def test_a_removed_cluster_is_gone_with_all_its_actors(yard: CheckedYard):
     before = yard.system.names()
     create(yard)
     yard.settle(cluster="1")
@@ -79,7 +79,7 @@ def test_a_removed_cluster_is_gone_with_all_its_actors(yard: Yard):
 
 
 @pytest.mark.slow
-def test_a_replaced_cluster_starts_empty_with_its_new_nodes(yard: Yard):
+def test_a_replaced_cluster_starts_empty_with_its_new_nodes(yard: CheckedYard):
     create(yard, "7")
     yard.settle(cluster="7")
     yard.submit(cluster="7", web=5)
@@ -91,13 +91,13 @@ def test_a_replaced_cluster_starts_empty_with_its_new_nodes(yard: Yard):
 @pytest.mark.parametrize(
     "request_", [CreateClusterRequest(cluster="0", nodes=(AddNodeRequest(),)), RemoveClusterRequest(cluster="0")]
 )
-def test_cluster_0_is_neither_made_nor_removed(yard: Yard, request_: object):
+def test_cluster_0_is_neither_made_nor_removed(yard: CheckedYard, request_: object):
     with pytest.raises(Conflict, match="cluster 0 records the other clusters") as caught:
         yard.ask(request_, ORCHESTRATOR)
     assert caught.value.hint
 
 
-def test_ids_in_use_and_unknown_ones_are_refused(yard: Yard):
+def test_ids_in_use_and_unknown_ones_are_refused(yard: CheckedYard):
     create(yard, "7")
     with pytest.raises(Conflict, match="'7'"):
         create(yard, "7")
@@ -106,7 +106,7 @@ def test_ids_in_use_and_unknown_ones_are_refused(yard: Yard):
 
 
 @pytest.mark.slow
-def test_the_list_of_clusters_outlasts_the_leader_of_cluster_0(yard: Yard):
+def test_the_list_of_clusters_outlasts_the_leader_of_cluster_0(yard: CheckedYard):
     create(yard, "7")
     yard.settle(cluster="7")
     yard.submit(cluster="7", web=5)
@@ -135,7 +135,7 @@ def test_nodes_that_cannot_be_are_refused_with_their_place_and_nothing_is_half_m
     wanted: list[dict[str, object]], path: str, said: str, replace: bool
 ):
     ports = PortsOfOthers()
-    with Yard(ports=ports) as yard:
+    with CheckedYard(ports=ports) as yard:
         yard.settle()
         before = set(ports.open_ports)
         nodes = tuple(AddNodeRequest(**node) for node in wanted)  # type: ignore[arg-type]
@@ -147,7 +147,7 @@ def test_nodes_that_cannot_be_are_refused_with_their_place_and_nothing_is_half_m
 
 def test_automatic_names_and_ports_avoid_those_that_other_nodes_request():
     ports = PortsOfOthers()
-    with Yard(ports=ports) as yard:
+    with CheckedYard(ports=ports) as yard:
         yard.settle()
         before = set(ports.open_ports)
         nodes = (AddNodeRequest(), AddNodeRequest(name="node_0", port=8101), AddNodeRequest())
@@ -159,7 +159,7 @@ def test_automatic_names_and_ports_avoid_those_that_other_nodes_request():
         assert ports.open_ports == before
 
 
-def test_a_joining_node_has_an_id_that_a_node_can_have(yard: Yard):
+def test_a_joining_node_has_an_id_that_a_node_can_have(yard: CheckedYard):
     with pytest.raises(InvalidRequest, match="'a/b' is not a valid node ID") as caught:
         yard.ask(AddNodeRequest(name="a/b"))
     assert caught.value.path == "$.id"

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from yard import actor_of
+from checked_yard import actor_of
 
 from raftyard.actors import LinkPolicy, Live, NoLeader, RaftConfig, Replicated, TimedOut, Virtual
 from raftyard.actors.member.state_machine import CannotRun, VersionedMachine, check_maker, opened, packed

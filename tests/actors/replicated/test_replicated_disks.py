@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from yard import actor_of
+from checked_yard import actor_of
 
 from raftyard.actors import (
     Conflict,

@@ -3,8 +3,8 @@
 from random import Random
 
 import pytest
+from checked_yard import History
 from disk_yard import DiskYard
-from yard import History
 
 from raftyard.actors.member import member
 from raftyard.actors.requests import ChangeService

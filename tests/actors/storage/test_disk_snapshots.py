@@ -13,8 +13,8 @@ from random import Random
 from typing import Any
 
 import pytest
+from checked_yard import CheckedYard, History, actor_of
 from disk_yard import GOOD, DiskYard
-from yard import History, Yard, actor_of
 
 from raftyard.actors.member.disk import SaveSnapshot, SetDiskFaults
 from raftyard.actors.messages import LinkPolicy, disk_actor
@@ -277,7 +277,7 @@ def test_a_start_reads_and_applies_no_more_than_snapshots_leave_however_long_the
         assert sum(yard.disks.applied.values()) > 0
 
 
-def services(yard: Yard) -> dict[str, int]:
+def services(yard: CheckedYard) -> dict[str, int]:
     return {service["name"]: service["replicas"] for service in yard.picture()["services"]}
 
 
@@ -305,7 +305,7 @@ def test_a_program_that_starts_again_has_its_services_from_snapshots_and_its_fil
         data.lock()
         seen.clear()
         try:
-            with Yard(Live(), checked=False, port=None, nodes=3, raft=SMALL, data=data, observe=observe) as yard:
+            with CheckedYard(Live(), checked=False, port=None, nodes=3, raft=SMALL, data=data, observe=observe) as yard:
                 yard.until(lambda: yard.picture()["leader"])
                 for number in range(15 * (1 - life)):
                     assert yard.submit(**{SERVICES[number % 5]: 1 + number})["status"] == "executed"

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from yard import Promises, Yard
+from checked_yard import CheckedYard, Promises
 
 from raftyard.actors.host.home import Home
 from raftyard.actors.member.disk import LosePower
@@ -68,7 +68,7 @@ class DiskPromises:
         assert durable.terms[at : at + len(terms)] == terms
 
 
-class DiskYard(Yard):
+class DiskYard(CheckedYard):
     """One cluster on simulated disks, every promise checked after every event."""
 
     def __init__(self, seed: int, **settings: Any) -> None:

@@ -3,7 +3,7 @@
 from random import Random
 from typing import Any
 
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.messages import HOST, ORCHESTRATOR
 from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrator
@@ -12,7 +12,7 @@ from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEn
 from raftyard.actors.system import Virtual
 
 
-class EngineYard(Yard):
+class EngineYard(CheckedYard):
     """One cluster on one engine."""
 
     def __init__(self, seed: int = 1, faults: EngineFaults | None = None, **settings: Any) -> None:

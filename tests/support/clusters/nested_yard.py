@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.messages import ORCHESTRATOR, agent_actor, disk_actor, node_actor, parent_node
 from raftyard.actors.requests import ChangeService, ListClusters, RemoveService, SubmitServiceCall
@@ -12,7 +12,7 @@ from raftyard.actors.requests import ChangeService, ListClusters, RemoveService,
 INNER = "0.inner"
 
 
-class Nest(Yard):
+class Nest(CheckedYard):
     """A yard with the verbs for clusters in clusters; `service` is the name of one in `cluster`."""
 
     def nest(

@@ -6,8 +6,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+from checked_yard import CheckedYard
 from protected_volumes import Protected
-from yard import Yard
 
 from raftyard.actors import Virtual, requests as r
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
@@ -40,7 +40,7 @@ class Restored(Protected):
         self.engines, self.has_just_started = {"node_0": engine}, True
         self.repositories = engine.volumes.repositories = repositories
         engine.volumes.named["shop_data"] = SimulatedVolume()
-        Yard.__init__(self, system, engines={"container": engine}, home="new", data=folder, checked=False)
+        CheckedYard.__init__(self, system, engines={"container": engine}, home="new", data=folder, checked=False)
 
     def running(self) -> set[str]:
         return {replica.service for replica in self.engines["node_0"].seen() if replica.state == "running"}

@@ -17,8 +17,8 @@ import random
 import sys
 from typing import Any
 
+from checked_yard import CheckedYard, History
 from convergence import why_not_converged
-from yard import History, Yard
 
 from raftyard.actors.messages import LinkPolicy, agent_actor, cluster_actor, link_actor
 from raftyard.actors.raft.config import RaftConfig
@@ -60,7 +60,7 @@ class Story:
         self.steps = steps
         self.is_wild = self.random.random() < 0.2  # also the front door and the orchestrator crash
         nodes = self.random.choice((3, 4, 5, 5, 5, 7))
-        self.yard = Yard(
+        self.yard = CheckedYard(
             Virtual(seed=seed, raise_crashes=True, **virtual),
             nodes=nodes,
             capacity=self.random.choice((20, 40, 1000)),
@@ -83,7 +83,7 @@ class Story:
             max_snapshot_inflight_bytes=chunk * self.random.choice((1, 4)),
         )
 
-    def play(self) -> Yard:
+    def play(self) -> CheckedYard:
         """Tell the whole story and check the account; raises AssertionError where a promise is broken."""
         with self.yard as yard:
             yard.run(self.random.uniform(0.0, 2.0))
@@ -446,7 +446,7 @@ class Lives(History):
         return result
 
 
-def play(seed: int, **options: Any) -> Yard:
+def play(seed: int, **options: Any) -> CheckedYard:
     """Play the story of a seed; a broken promise tells how to hear it again."""
     story = Story(seed, **options)
     try:

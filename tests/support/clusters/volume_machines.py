@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.requests import ChangeStack, DescribeVolume, DescribeVolumes
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
@@ -12,7 +12,7 @@ from raftyard.actors.runtimes.simulated.volumes import SimulatedVolume
 from raftyard.actors.system import Virtual
 
 
-class Machines(Yard):
+class Machines(CheckedYard):
     """Three nodes with an engine each. They have reported their volumes, unless everything has just started."""
 
     def __init__(self, *with_data: str, has_just_started: bool = False) -> None:

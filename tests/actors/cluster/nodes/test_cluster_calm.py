@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.messages import LinkPolicy
 
@@ -18,16 +18,16 @@ HOURS = 240 if os.environ.get("RAFTYARD_CAMPAIGN") == "full" else 1
 LATE = LinkPolicy(delay_s=0.001, jitter_s=0.004)
 
 
-def started(seed: int) -> Yard:
-    return Yard(seed=seed, nodes=5, link=LATE, checked=False)
+def started(seed: int) -> CheckedYard:
+    return CheckedYard(seed=seed, nodes=5, link=LATE, checked=False)
 
 
-def asked(yard: Yard) -> list[tuple[str, int, int, bool]]:
+def asked(yard: CheckedYard) -> list[tuple[str, int, int, bool]]:
     """(node, its term, how often it has asked for pre-votes, whether it leads)."""
     return [(node.node, node.raft.term, node.raft.ask_round, node.raft.is_leader) for node in yard.nodes()]
 
 
-def stays_calm(yard: Yard, for_s: float) -> None:
+def stays_calm(yard: CheckedYard, for_s: float) -> None:
     yard.settle()
     before = asked(yard)
     assert len(before) == 5 and sum(leads for *_, leads in before) == 1

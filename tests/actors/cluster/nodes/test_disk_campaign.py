@@ -8,8 +8,8 @@ import os
 import random
 
 import pytest
+from checked_yard import History
 from disk_yard import GOOD, NODES, DiskYard
-from yard import History
 
 from raftyard.actors.member.disk import Decay, LosePower, SetDiskFaults
 from raftyard.actors.messages import disk_actor, node_actor

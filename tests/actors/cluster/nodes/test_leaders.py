@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.cluster import Cluster
 from raftyard.actors.errors import Conflict, NoLeader, TimedOut, UnknownNode
@@ -23,7 +23,7 @@ from raftyard.actors.system import Event, Terminated
 @pytest.mark.slow
 def test_a_leader_is_elected_within_a_second():
     for seed in range(20):
-        with Yard(seed=seed) as yard:
+        with CheckedYard(seed=seed) as yard:
             yard.leader()
             assert yard.now <= 1.0
 
@@ -32,7 +32,7 @@ def test_a_leader_is_elected_within_a_second():
 def test_a_leader_is_known_whose_claim_meets_a_full_mailbox(monkeypatch: pytest.MonkeyPatch):
     """It claims to lead only once: without that nobody was served for as long as it led."""
     monkeypatch.setattr(Cluster, "mailbox_capacity", 200)
-    with Yard() as yard:
+    with CheckedYard() as yard:
 
         def fill_mailbox(event: Event) -> None:
             if event.kind == "leader-elected":
@@ -48,7 +48,7 @@ def test_a_leader_is_known_whose_claim_meets_a_full_mailbox(monkeypatch: pytest.
 
 
 @pytest.mark.slow
-def test_two_leaders_are_both_shown_with_their_terms_and_the_higher_term_is_followed(yard: Yard):
+def test_two_leaders_are_both_shown_with_their_terms_and_the_higher_term_is_followed(yard: CheckedYard):
     yard.submit(web=10)
     old = yard.leader()
     yard.cut(*yard.around(old))
@@ -63,7 +63,7 @@ def test_two_leaders_are_both_shown_with_their_terms_and_the_higher_term_is_foll
 
 
 @pytest.mark.slow
-def test_an_isolated_leader_steps_down_by_itself(yard: Yard):
+def test_an_isolated_leader_steps_down_by_itself(yard: CheckedYard):
     old = yard.leader()
     yard.cut(*yard.around(old))
     yard.run(2.0)
@@ -72,7 +72,7 @@ def test_an_isolated_leader_steps_down_by_itself(yard: Yard):
 
 
 @pytest.mark.slow
-def test_after_the_heal_there_is_one_leader_and_every_call_counts_once(yard: Yard):
+def test_after_the_heal_there_is_one_leader_and_every_call_counts_once(yard: CheckedYard):
     yard.submit(web=10)
     old = yard.leader()
     others = [name for name in yard.names() if name != old]
@@ -90,7 +90,7 @@ def test_after_the_heal_there_is_one_leader_and_every_call_counts_once(yard: Yar
 
 
 @pytest.mark.slow
-def test_a_leader_that_nobody_hears_is_replaced_and_its_replicas_run_within_two_seconds(yard: Yard):
+def test_a_leader_that_nobody_hears_is_replaced_and_its_replicas_run_within_two_seconds(yard: CheckedYard):
     yard.submit(web=50)
     before = {task.id: task.slot for name in yard.names() for task in yard.state().tasks_of(name)}
     old = yard.leader()
@@ -109,7 +109,7 @@ def test_a_leader_that_nobody_hears_is_replaced_and_its_replicas_run_within_two_
 
 
 @pytest.mark.slow
-def test_a_follower_that_was_cut_off_comes_back_without_a_new_term(yard: Yard):
+def test_a_follower_that_was_cut_off_comes_back_without_a_new_term(yard: CheckedYard):
     follower = next(name for name in yard.names() if name != yard.leader())
     before = yard.claims()
     yard.cut(*yard.around(follower))
@@ -123,7 +123,7 @@ def test_a_follower_that_was_cut_off_comes_back_without_a_new_term(yard: Yard):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("with_leader", [False, True])
-def test_cutting_one_connection_changes_the_leader_at_most_once_in_a_minute(yard: Yard, with_leader: bool):
+def test_cutting_one_connection_changes_the_leader_at_most_once_in_a_minute(yard: CheckedYard, with_leader: bool):
     leader = yard.leader()
     one, other = [name for name in yard.names() if name != leader][:2]
     one = leader if with_leader else one
@@ -132,7 +132,7 @@ def test_cutting_one_connection_changes_the_leader_at_most_once_in_a_minute(yard
     assert len(yard.claims()) <= 1 + with_leader
 
 
-def test_leadership_is_handed_over_on_request(yard: Yard):
+def test_leadership_is_handed_over_on_request(yard: CheckedYard):
     target = next(name for name in yard.names() if name != yard.leader())
     for _ in range(2):  # to one that leads already, too
         assert yard.ask(TransferRequest(target=target)) == {"status": "ok", "leader": yard.address(target)}
@@ -143,7 +143,7 @@ def test_leadership_is_handed_over_on_request(yard: Yard):
 
 
 @pytest.mark.slow
-def test_a_transfer_that_comes_to_nothing_says_why_and_the_leader_serves_on(yard: Yard):
+def test_a_transfer_that_comes_to_nothing_says_why_and_the_leader_serves_on(yard: CheckedYard):
     leader = yard.leader()
     away = next(name for name in yard.names() if name != leader)
     yard.cut((leader, away))
@@ -165,7 +165,7 @@ def test_a_transfer_that_comes_to_nothing_says_why_and_the_leader_serves_on(yard
         yard.ask(TransferRequest(target="sixth"))
 
 
-def test_a_transfer_from_a_leader_that_dies_is_answered(yard: Yard):
+def test_a_transfer_from_a_leader_that_dies_is_answered(yard: CheckedYard):
     leader = yard.leader()
     target = next(name for name in yard.names() if name != leader)
     yard.cut((leader, target))
@@ -180,7 +180,7 @@ def test_a_transfer_from_a_leader_that_dies_is_answered(yard: Yard):
 
 
 @pytest.mark.slow
-def test_the_latest_twenty_leader_claims_are_kept(yard: Yard):
+def test_the_latest_twenty_leader_claims_are_kept(yard: CheckedYard):
     for _ in range(25):
         before = yard.leader()
         yard.ask(TransferRequest(target=next(name for name in yard.names() if name != before)))
@@ -191,7 +191,7 @@ def test_the_latest_twenty_leader_claims_are_kept(yard: Yard):
     assert [term for _, term, _ in claims] == list(range(claims[-1][1] - 19, claims[-1][1] + 1))
 
 
-def test_without_a_leader_what_only_a_leader_knows_is_answered_so(yard: Yard):
+def test_without_a_leader_what_only_a_leader_knows_is_answered_so(yard: CheckedYard):
     yard.cut(*[(a, b) for a in yard.names() for b in yard.names() if a != b])
     yard.run(2.0)
     for question in (
@@ -209,7 +209,7 @@ def test_without_a_leader_what_only_a_leader_knows_is_answered_so(yard: Yard):
 
 
 @pytest.mark.slow
-def test_a_crashed_leader_comes_back_from_its_storage_as_one_of_the_others(yard: Yard):
+def test_a_crashed_leader_comes_back_from_its_storage_as_one_of_the_others(yard: CheckedYard):
     yard.submit(web=30)
     yard.settle()
     old, term = yard.leader(), yard.claims()[-1][1]
@@ -222,7 +222,7 @@ def test_a_crashed_leader_comes_back_from_its_storage_as_one_of_the_others(yard:
 
 
 @pytest.mark.slow
-def test_all_nodes_may_crash_at_once_and_nothing_agreed_is_lost(yard: Yard):
+def test_all_nodes_may_crash_at_once_and_nothing_agreed_is_lost(yard: CheckedYard):
     call = yard.submit(web=30)["service_id"]
     yard.settle()
     before = yard.agreed()
@@ -235,7 +235,7 @@ def test_all_nodes_may_crash_at_once_and_nothing_agreed_is_lost(yard: Yard):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [cluster_actor("0"), "orchestrator"])
-def test_a_front_door_that_crashes_finds_everything_again(yard: Yard, name: str):
+def test_a_front_door_that_crashes_finds_everything_again(yard: CheckedYard, name: str):
     yard.submit(web=30)
     yard.ask(AddNodeRequest(name="extra"))
     yard.ask(CreateClusterRequest(cluster="7", nodes=(AddNodeRequest(),) * 3), "orchestrator")
@@ -250,7 +250,7 @@ def test_a_front_door_that_crashes_finds_everything_again(yard: Yard, name: str)
 
 
 @pytest.mark.slow
-def test_an_agent_that_crashes_runs_its_replicas_again(yard: Yard):
+def test_an_agent_that_crashes_runs_its_replicas_again(yard: CheckedYard):
     yard.submit(web=30)
     yard.settle()
     before = yard.running()
@@ -261,7 +261,7 @@ def test_an_agent_that_crashes_runs_its_replicas_again(yard: Yard):
 
 
 @pytest.mark.slow
-def test_replicas_that_a_crashed_agent_had_to_stop_count_as_ended(yard: Yard):
+def test_replicas_that_a_crashed_agent_had_to_stop_count_as_ended(yard: CheckedYard):
     yard.submit(web=30)
     yard.settle()
     for name in yard.names():
@@ -271,7 +271,7 @@ def test_replicas_that_a_crashed_agent_had_to_stop_count_as_ended(yard: Yard):
     assert yard.agreed()[1] == [(), (), (), (), ()]
 
 
-def test_a_deposed_leader_has_no_say_in_what_a_node_runs(yard: Yard):
+def test_a_deposed_leader_has_no_say_in_what_a_node_runs(yard: CheckedYard):
     yard.submit(web=30)
     yard.settle()
     before = yard.running()
@@ -286,7 +286,7 @@ def test_a_deposed_leader_has_no_say_in_what_a_node_runs(yard: Yard):
 @pytest.mark.slow
 @pytest.mark.parametrize("after_ms", range(0, 100, 5))
 def test_the_first_nodes_are_recorded_wherever_the_first_leader_crashes(after_ms: int):
-    with Yard(seed=1, link=LinkPolicy(delay_s=0.01)) as yard:
+    with CheckedYard(seed=1, link=LinkPolicy(delay_s=0.01)) as yard:
         yard.submit(wait_s=None, web=5)
         leader = yard.until(lambda: yard.front().leader, step_s=0.0005)
         yard.run(after_ms / 1000)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.errors import InvalidRequest, UnknownNode
 from raftyard.actors.link import Link
@@ -154,25 +154,25 @@ def test_messages_after_a_change_of_policy_do_not_overtake_those_in_flight(polic
     assert wire.arrived[3:] == ["fast"]
 
 
-def test_cutting_one_direction_leaves_the_other(yard: Yard):
+def test_cutting_one_direction_leaves_the_other(yard: CheckedYard):
     yard.cut(("node_0", "node_1"))
     assert yard.row("node_0")[yard.address("node_1")] == 0
     assert yard.row("node_1")[yard.address("node_0")] == 1
 
 
-def test_the_matrix_has_a_1_for_every_pair_while_all_is_up(yard: Yard):
+def test_the_matrix_has_a_1_for_every_pair_while_all_is_up(yard: CheckedYard):
     connections = yard.picture()["connections"]
     addresses = [f"localhost:{8001 + number}" for number in range(5)]
     assert connections == {a: {b: 1 for b in addresses if b != a} for a in addresses}
 
 
-def test_an_address_may_be_spelt_either_way(yard: Yard):
+def test_an_address_may_be_spelt_either_way(yard: CheckedYard):
     yard.ask(SetConnections(matrix={"127.0.0.1:8001": {"localhost:8003": 0}}))
     assert yard.row("localhost:8001")["localhost:8003"] == 0
 
 
 @pytest.mark.slow
-def test_a_star_is_every_other_node_and_what_is_named_beats_it(yard: Yard):
+def test_a_star_is_every_other_node_and_what_is_named_beats_it(yard: CheckedYard):
     one, *others = [f"localhost:{8001 + number}" for number in range(5)]
 
     yard.ask(SetConnections(matrix={"node_0": {"*": 0, "node_4": 1}, "*": {"node_0": 0}}))
@@ -194,14 +194,14 @@ def test_a_star_is_every_other_node_and_what_is_named_beats_it(yard: Yard):
         ({"localhost:8001": {"localhost:8002": 2}}, "$.localhost:8001.localhost:8002"),
     ],
 )
-def test_a_wrong_cut_is_refused_with_its_path_and_touches_nothing(yard: Yard, matrix, path):
+def test_a_wrong_cut_is_refused_with_its_path_and_touches_nothing(yard: CheckedYard, matrix, path):
     with pytest.raises(InvalidRequest) as caught:
         yard.ask(SetConnections(matrix={"localhost:8004": {"localhost:8005": 0}} | matrix))
     assert caught.value.path == path and caught.value.hint
     assert yard.row("localhost:8004")["localhost:8005"] == 1
 
 
-def test_a_policy_for_an_unknown_node_is_refused_with_the_known_ones(yard: Yard):
+def test_a_policy_for_an_unknown_node_is_refused_with_the_known_ones(yard: CheckedYard):
     with pytest.raises(UnknownNode) as caught:
         yard.ask(SetLinkPolicyRequest(source="nobody", target="node_0", policy=LinkPolicy()))
     assert "node_1" in caught.value.hint
@@ -209,7 +209,7 @@ def test_a_policy_for_an_unknown_node_is_refused_with_the_known_ones(yard: Yard)
 
 @pytest.mark.parametrize("crashes", [cluster_actor("0"), "orchestrator", HOST, link_actor("0", "node_0", "node_1")])
 def test_a_link_keeps_its_cut_and_its_policy_when_the_front_door_the_host_or_the_link_restarts(
-    yard: Yard, crashes: str
+    yard: CheckedYard, crashes: str
 ):
     pair = ("node_0", "node_1")
     policy = LinkPolicy(delay_s=0.02, jitter_s=0.001, loss=0.25, duplicate=0.5, reorder=0.125, window=77)
@@ -227,7 +227,7 @@ def test_a_link_keeps_its_cut_and_its_policy_when_the_front_door_the_host_or_the
 
 
 @pytest.mark.slow
-def test_a_node_that_joins_under_a_former_name_gets_links_without_faults(yard: Yard):
+def test_a_node_that_joins_under_a_former_name_gets_links_without_faults(yard: CheckedYard):
     yard.ask(AddNodeRequest(name="extra"))
     yard.settle()
     yard.ask(SetLinkPolicyRequest(source="node_0", target="extra", policy=LinkPolicy(loss=0.5)))

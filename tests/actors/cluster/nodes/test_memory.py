@@ -15,8 +15,8 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
+from checked_yard import CheckedYard
 from project_paths import HARNESSES
-from yard import Yard
 
 from raftyard.actors.errors import QueueFull
 from raftyard.actors.frontdoor.base.command_sender import QUEUE_BYTES
@@ -42,7 +42,7 @@ def largest() -> int:
 
 def isolated_leader(at_once: int) -> dict[str, Any]:
     """So many commands come in one moment, over and over; some more when it has noticed that nobody answers it."""
-    with Yard(seed=1, nodes=3, checked=False) as yard:
+    with CheckedYard(seed=1, nodes=3, checked=False) as yard:
         yard.settle()
         leader = yard.leader()
         yard.cut(*yard.around(leader))
@@ -74,7 +74,7 @@ def isolated_leader(at_once: int) -> dict[str, Any]:
 
 def front_door_without_a_leader(calls: int) -> dict[str, Any]:
     """Service calls of nearly 1 MiB each, the most that REST lets in."""
-    with Yard(seed=1, nodes=3, checked=False) as yard:
+    with CheckedYard(seed=1, nodes=3, checked=False) as yard:
         yard.settle()
         for name in yard.names():
             yard.cut(*yard.around(name))

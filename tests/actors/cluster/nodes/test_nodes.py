@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
+from checked_yard import CheckedYard
 from ports_of_others import PortsOfOthers
-from yard import Yard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, PortInUse, UnknownNode
 from raftyard.actors.messages import ORCHESTRATOR, LinkPolicy
@@ -25,7 +25,7 @@ def moved(before: dict[str, list[int]], after: dict[str, list[int]]) -> int:
 
 
 @pytest.mark.slow
-def test_more_replicas_than_room_wait_with_the_reason_and_start_when_a_node_joins(yard: Yard):
+def test_more_replicas_than_room_wait_with_the_reason_and_start_when_a_node_joins(yard: CheckedYard):
     answer = yard.submit(web=550)
     assert (answer["status"], answer["placed"], answer["pending"]) == ("executed", 500, 50)
     assert "50" in answer["reason"]
@@ -38,7 +38,7 @@ def test_more_replicas_than_room_wait_with_the_reason_and_start_when_a_node_join
 
 
 @pytest.mark.slow
-def test_a_joining_node_moves_nothing_and_takes_the_next_load(yard: Yard):
+def test_a_joining_node_moves_nothing_and_takes_the_next_load(yard: CheckedYard):
     yard.submit(web=50)
     yard.settle()
     before = yard.running()
@@ -52,7 +52,7 @@ def test_a_joining_node_moves_nothing_and_takes_the_next_load(yard: Yard):
 
 @pytest.mark.slow
 def test_a_node_that_joins_over_slow_links_is_not_taken_for_silent():
-    with Yard(link=LinkPolicy(delay_s=0.05)) as yard:
+    with CheckedYard(link=LinkPolicy(delay_s=0.05)) as yard:
         yard.settle()
         yard.run(5.0)
         yard.ask(AddNodeRequest(name="extra"))
@@ -62,7 +62,7 @@ def test_a_node_that_joins_over_slow_links_is_not_taken_for_silent():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("which", ["leader", "follower"])
-def test_a_removed_node_leaves_and_just_its_replicas_move(yard: Yard, which: str):
+def test_a_removed_node_leaves_and_just_its_replicas_move(yard: CheckedYard, which: str):
     yard.submit(web=50)
     yard.settle()
     leader = yard.leader()
@@ -75,7 +75,7 @@ def test_a_removed_node_leaves_and_just_its_replicas_move(yard: Yard, which: str
 
 
 @pytest.mark.slow
-def test_a_node_that_falls_silent_is_replaced_within_a_second_and_back_again_runs_nothing_twice(yard: Yard):
+def test_a_node_that_falls_silent_is_replaced_within_a_second_and_back_again_runs_nothing_twice(yard: CheckedYard):
     yard.submit(web=50)
     yard.settle()
     node = next(name for name in yard.names() if name != yard.leader())
@@ -90,7 +90,7 @@ def test_a_node_that_falls_silent_is_replaced_within_a_second_and_back_again_run
 
 
 def test_the_last_node_is_not_removed():
-    with Yard(nodes=2) as yard:
+    with CheckedYard(nodes=2) as yard:
         yard.settle()
         yard.ask(RemoveNodeRequest(address="node_0"))
         yard.settle()
@@ -100,7 +100,7 @@ def test_the_last_node_is_not_removed():
 
 
 def test_the_last_voter_hands_over_to_a_worker_before_it_goes():
-    with Yard(nodes=1, link=LinkPolicy(delay_s=0.05)) as yard:
+    with CheckedYard(nodes=1, link=LinkPolicy(delay_s=0.05)) as yard:
         yard.settle()
         yard.submit(web=10)
         yard.ask(AddNodeRequest(name="heir"))
@@ -110,7 +110,7 @@ def test_the_last_voter_hands_over_to_a_worker_before_it_goes():
 
 
 def test_the_last_two_nodes_removed_at_once_leave_one():
-    with Yard(nodes=2) as yard:
+    with CheckedYard(nodes=2) as yard:
         yard.settle()
         answers = [yard.later(RemoveNodeRequest(address=f"node_{number}")) for number in range(2)]
         yard.until(lambda: all(answer.kept for answer in answers))
@@ -119,7 +119,7 @@ def test_the_last_two_nodes_removed_at_once_leave_one():
 
 
 @pytest.mark.slow
-def test_all_five_voters_are_replaced_one_after_another(yard: Yard):
+def test_all_five_voters_are_replaced_one_after_another(yard: CheckedYard):
     yard.submit(web=50)
     for number in range(5):
         yard.ask(AddNodeRequest(name=f"new_{number}"))
@@ -129,7 +129,7 @@ def test_all_five_voters_are_replaced_one_after_another(yard: Yard):
     assert sum(yard.placed("web").values()) == 50
 
 
-def test_a_node_of_an_old_name_comes_back_as_a_new_one(yard: Yard):
+def test_a_node_of_an_old_name_comes_back_as_a_new_one(yard: CheckedYard):
     """With an empty log and its old vote it could elect itself, and everything agreed would be lost."""
     yard.ask(RemoveNodeRequest(address="node_2"))
     yard.settle()
@@ -141,7 +141,7 @@ def test_a_node_of_an_old_name_comes_back_as_a_new_one(yard: Yard):
 
 @pytest.mark.slow
 def test_beyond_five_nodes_are_workers_that_run_replicas_and_answer():
-    with Yard(nodes=7) as yard:
+    with CheckedYard(nodes=7) as yard:
         yard.settle()
         yard.submit(web=70)
         yard.settle()
@@ -152,7 +152,7 @@ def test_beyond_five_nodes_are_workers_that_run_replicas_and_answer():
 
 
 def test_a_node_says_the_capacity_that_was_agreed_on_and_not_the_one_it_was_started_with():
-    with Yard(nodes=7) as yard:
+    with CheckedYard(nodes=7) as yard:
         yard.settle()
         for node in ("node_1", "node_6"):
             yard.ask(UpdateNodeRequest(node=node, body={"capacity": 3}))
@@ -167,7 +167,7 @@ def test_a_node_says_the_capacity_that_was_agreed_on_and_not_the_one_it_was_star
 
 @pytest.mark.slow
 def test_a_worker_becomes_a_voter_when_a_voter_leaves():
-    with Yard(nodes=7) as yard:
+    with CheckedYard(nodes=7) as yard:
         yard.settle()
         yard.ask(RemoveNodeRequest(address="node_1"))
         yard.settle()
@@ -177,7 +177,7 @@ def test_a_worker_becomes_a_voter_when_a_voter_leaves():
 
 @pytest.mark.slow
 def test_a_silent_worker_is_replaced_too():
-    with Yard(nodes=7) as yard:
+    with CheckedYard(nodes=7) as yard:
         yard.settle()
         yard.submit(web=70)
         yard.cut(*yard.around("node_6"))
@@ -187,7 +187,7 @@ def test_a_silent_worker_is_replaced_too():
         yard.settle()
 
 
-def test_unknown_nodes_and_names_in_use_are_refused_with_what_to_do(yard: Yard):
+def test_unknown_nodes_and_names_in_use_are_refused_with_what_to_do(yard: CheckedYard):
     with pytest.raises(UnknownNode) as unknown:
         yard.ask(RemoveNodeRequest(address="localhost:9999"))
     assert "localhost:8001" in unknown.value.hint
@@ -202,7 +202,7 @@ def test_unknown_nodes_and_names_in_use_are_refused_with_what_to_do(yard: Yard):
 
 def test_a_node_takes_the_next_free_port_and_a_port_that_was_asked_for_must_be_free():
     ports = PortsOfOthers(8006, 8050)
-    with Yard(ports=ports) as yard:
+    with CheckedYard(ports=ports) as yard:
         yard.settle()
         assert ports.open_ports == {8001, 8002, 8003, 8004, 8005}
         assert yard.ask(AddNodeRequest(name="next"))["address"] == "localhost:8007"
@@ -215,13 +215,13 @@ def test_a_node_takes_the_next_free_port_and_a_port_that_was_asked_for_must_be_f
 
 
 @pytest.mark.parametrize("host", ["localhost", "LOCALHOST", "127.0.0.1", "0.0.0.0", "[::1]"])
-def test_a_node_is_known_by_its_address_in_any_spelling_of_this_machine(yard: Yard, host: str):
+def test_a_node_is_known_by_its_address_in_any_spelling_of_this_machine(yard: CheckedYard, host: str):
     assert yard.ask(AskNode(node=f"{host}:8002"))["port"] == 8002
     with pytest.raises(UnknownNode):
         yard.ask(AskNode(node="elsewhere:8002"))
 
 
-def test_a_node_whose_address_is_not_that_of_its_name_is_not_removed(yard: Yard):
+def test_a_node_whose_address_is_not_that_of_its_name_is_not_removed(yard: CheckedYard):
     with pytest.raises(InvalidRequest, match="localhost:8001 is not node_1 but node_0") as caught:
         yard.ask(RemoveNodeRequest(address="localhost:8001", name="node_1"))
     assert caught.value.path == "$.id" and "node_0" in yard.names()
@@ -229,7 +229,7 @@ def test_a_node_whose_address_is_not_that_of_its_name_is_not_removed(yard: Yard)
 
 
 def test_there_is_no_port_above_the_highest():
-    with Yard(seed=1, ports=PortsOfOthers(), port=65_530, nodes=5) as yard:
+    with CheckedYard(seed=1, ports=PortsOfOthers(), port=65_530, nodes=5) as yard:
         yard.settle()
         with pytest.raises(Conflict, match="no free port"):
             yard.ask(AddNodeRequest())
@@ -238,7 +238,7 @@ def test_there_is_no_port_above_the_highest():
 
 @pytest.mark.slow
 def test_twenty_thousand_replicas_are_one_entry():
-    with Yard(capacity=5000) as yard:
+    with CheckedYard(capacity=5000) as yard:
         yard.settle()
         call = yard.submit(web=20_000)
         yard.settle()
@@ -250,7 +250,7 @@ def test_twenty_thousand_replicas_are_one_entry():
 
 @pytest.mark.slow
 def test_sixty_nodes_run_a_thousand_replicas_and_survive_the_loss_of_ten():
-    with Yard(nodes=60) as yard:
+    with CheckedYard(nodes=60) as yard:
         yard.settle()
         yard.submit(web=1000)
         yard.settle()
@@ -268,7 +268,7 @@ def test_sixty_nodes_run_a_thousand_replicas_and_survive_the_loss_of_ten():
 
 @pytest.mark.parametrize(("cluster", "hint"), [("0", "add another one first"), ("7", "remove the cluster")])
 def test_the_last_node_stays_and_the_hint_can_be_followed(cluster: str, hint: str):
-    with Yard(nodes=1) as yard:
+    with CheckedYard(nodes=1) as yard:
         yard.settle()
         yard.ask(CreateClusterRequest(cluster="7", nodes=(AddNodeRequest(),)), ORCHESTRATOR)
         yard.settle(cluster="7")
@@ -287,7 +287,7 @@ def test_settings_with_which_nothing_would_ever_run_are_refused(name: str):
             OrchestratorSettings(capacity=10**12)
 
 
-def test_a_node_with_a_capacity_that_means_nothing_is_refused(yard: Yard):
+def test_a_node_with_a_capacity_that_means_nothing_is_refused(yard: CheckedYard):
     for capacity in (0, -5, 10**12):
         with pytest.raises(InvalidRequest, match=f"capacity {capacity} is out of range") as caught:
             yard.ask(AddNodeRequest(capacity=capacity))

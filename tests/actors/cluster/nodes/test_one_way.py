@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.messages import cluster_actor, link_actor
 from raftyard.actors.scheduling import reconcile
@@ -11,7 +11,7 @@ from raftyard.actors.scheduling import reconcile
 
 @pytest.mark.slow
 def test_a_node_that_hears_nothing_is_not_given_replicas_although_it_can_be_heard():
-    with Yard(seed=3) as yard:
+    with CheckedYard(seed=3) as yard:
         leader = yard.leader()
         deaf = next(name for name in yard.names() if name != leader)
         yard.cut((leader, deaf))
@@ -25,7 +25,7 @@ def test_a_node_that_hears_nothing_is_not_given_replicas_although_it_can_be_hear
 
 
 def test_a_wire_that_crashes_while_it_is_cut_comes_back_cut():
-    with Yard(seed=4) as yard:
+    with CheckedYard(seed=4) as yard:
         yard.leader()
         yard.cut(("node_0", "node_1"))
         yard.crash(link_actor("0", "node_0", "node_1"))
@@ -34,7 +34,7 @@ def test_a_wire_that_crashes_while_it_is_cut_comes_back_cut():
 
 
 def test_a_front_door_that_crashes_leaves_cut_what_was_cut():
-    with Yard(seed=8) as yard:
+    with CheckedYard(seed=8) as yard:
         yard.leader()
         yard.cut(("node_0", "node_1"))
         yard.crash(cluster_actor("0"))
@@ -52,7 +52,7 @@ def test_a_call_that_cannot_be_planned_fails_and_the_next_one_is_carried_out(mon
         return reconcile.plan_call(state, call, *more)
 
     monkeypatch.setattr("raftyard.actors.leader.services.planner.plan_call", plan_call)
-    with Yard(seed=5) as yard:
+    with CheckedYard(seed=5) as yard:
         yard.leader()
         assert yard.submit(poison=3)["status"] == "failed"
         assert yard.submit(web=3)["status"] == "executed"
@@ -60,7 +60,7 @@ def test_a_call_that_cannot_be_planned_fails_and_the_next_one_is_carried_out(mon
 
 @pytest.mark.slow
 def test_a_call_is_known_before_a_leader_has_it():
-    with Yard(seed=6) as yard:
+    with CheckedYard(seed=6) as yard:
         yard.crash_node(yard.leader())
         call = yard.submit(wait_s=None, web=3)
         assert yard.call(call["service_id"])["status"] == "spreading pending"

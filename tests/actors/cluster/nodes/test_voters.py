@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.leader import VOTER_LOST_S, next_change
 from raftyard.actors.raft.config import RaftConfig
@@ -111,7 +111,7 @@ def test_a_draining_node_votes_until_another_one_of_its_host_does() -> None:
 
 @pytest.mark.slow
 def test_two_voters_lost_for_good_are_replaced_and_become_workers_when_they_return() -> None:
-    with Yard(nodes=8, capacity=100, raft=RaftConfig(snapshot_entries=20, keep_entries=5)) as yard:
+    with CheckedYard(nodes=8, capacity=100, raft=RaftConfig(snapshot_entries=20, keep_entries=5)) as yard:
         yard.leader()
         yard.submit(web=50)
         yard.settle()
@@ -135,7 +135,7 @@ def test_two_voters_lost_for_good_are_replaced_and_become_workers_when_they_retu
 @pytest.mark.slow
 def test_a_thousand_nodes_place_ten_thousand_replicas_and_lose_fifty_workers() -> None:
     begin = time.process_time()
-    with Yard(nodes=1_000, capacity=20, checked=False) as yard:
+    with CheckedYard(nodes=1_000, capacity=20, checked=False) as yard:
         yard.until(lambda: yard.leading() and len(yard.state().nodes()) == 1_000, within_s=30)
         yard.submit(wait_s=30.0, web=10_000)
         yard.until(lambda: sum(len(ids) for ids in yard.running().values()) == 10_000, within_s=60, step_s=1)

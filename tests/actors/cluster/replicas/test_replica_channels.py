@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from checked_yard import CheckedYard
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard, TwoEngines
-from yard import Yard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, NotFound, Unavailable, UnknownService
 from raftyard.actors.replicas.channels.sessions import MOST_CHANNELS
@@ -24,7 +24,7 @@ from raftyard.actors.state.services import temporary as temporary_services
 pytestmark = pytest.mark.slow
 
 
-def task_of(yard: Yard) -> int:
+def task_of(yard: CheckedYard) -> int:
     """A replica that runs."""
     tasks = yard.until(lambda: yard.ask(DescribeTasks())["results"])
     yard.until(lambda: all(one["state"] == "RUNNING" for one in yard.ask(DescribeTasks())["results"]))
@@ -34,7 +34,7 @@ def task_of(yard: Yard) -> int:
 class Shell:
     """The client of a channel."""
 
-    def __init__(self, yard: Yard, task: int, *command: str, **options: Any) -> None:
+    def __init__(self, yard: CheckedYard, task: int, *command: str, **options: Any) -> None:
         self.yard, self.task, self.after, self.sent = yard, task, 0, 0
         self.id = yard.ask(OpenChannel(task=task, command=command, **options))["id"]
 
@@ -51,8 +51,8 @@ class Shell:
         return b"".join(part["data"] for part in shown["output"]), shown["exit_code"]
 
 
-@pytest.mark.parametrize("yard_class", [Yard, EngineYard, TwoEngines])
-def test_a_command_runs_in_a_simulated_replica_and_returns_its_exit_code(yard_class: type[Yard]) -> None:
+@pytest.mark.parametrize("yard_class", [CheckedYard, EngineYard, TwoEngines])
+def test_a_command_runs_in_a_simulated_replica_and_returns_its_exit_code(yard_class: type[CheckedYard]) -> None:
     with yard_class() as yard:
         yard.begin()
         yard.ask(ChangeService(service="web", body={"image": "web", "replicas": 2}))
@@ -121,8 +121,8 @@ def test_a_channel_ends_when_its_client_is_silent_or_closes_it() -> None:
         assert used.turn()["exit_code"] is None
 
 
-@pytest.mark.parametrize("yard_class", [Yard, EngineYard])
-def test_the_number_of_channels_is_limited(yard_class: type[Yard]) -> None:
+@pytest.mark.parametrize("yard_class", [CheckedYard, EngineYard])
+def test_the_number_of_channels_is_limited(yard_class: type[CheckedYard]) -> None:
     with yard_class() as yard:
         yard.begin()
         yard.ask(ChangeService(service="web", body={"image": "web"}))

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import numpy as np
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.leader.nodes.heartbeats import BEAT_EVERY_TICKS
 from raftyard.actors.leader.nodes.liveness import DOWN_AFTER_MS, TICK_MS, Liveness
@@ -94,23 +94,23 @@ def test_a_leader_that_was_held_up_itself_blames_nobody():
 
 
 @pytest.fixture(params=["virtual", "live"])
-def clocked(request: pytest.FixtureRequest) -> Iterator[Yard]:
+def clocked(request: pytest.FixtureRequest) -> Iterator[CheckedYard]:
     system = Virtual(seed=1, raise_crashes=True) if request.param == "virtual" else Live(seed=1)
-    with Yard(system, checked=request.param == "virtual", nodes=3, capacity=4) as yard:
+    with CheckedYard(system, checked=request.param == "virtual", nodes=3, capacity=4) as yard:
         yard.begin()
         yield yard
 
 
-def follower(yard: Yard) -> str:
+def follower(yard: CheckedYard) -> str:
     return next(name for name in yard.names() if name != yard.leader())
 
 
-def stopped(yard: Yard, name: str) -> int:
+def stopped(yard: CheckedYard, name: str) -> int:
     return int(yard.system.peek(agent_actor("0", name)).statistics()["stopped"])
 
 
 @pytest.mark.slow
-def test_a_node_that_comes_back_goes_on_with_what_nobody_could_replace(clocked: Yard):
+def test_a_node_that_comes_back_goes_on_with_what_nobody_could_replace(clocked: CheckedYard):
     clocked.submit(web=12)
     lost = follower(clocked)
     clocked.until(lambda: len(clocked.running()[lost]) == 4)
@@ -126,7 +126,7 @@ def test_a_node_that_comes_back_goes_on_with_what_nobody_could_replace(clocked: 
 
 
 @pytest.mark.slow
-def test_a_node_that_comes_back_stops_just_what_was_replaced(clocked: Yard):
+def test_a_node_that_comes_back_stops_just_what_was_replaced(clocked: CheckedYard):
     clocked.submit(web=9)
     clocked.until(lambda: [len(tasks) for tasks in clocked.running().values()] == [3, 3, 3])
     lost = follower(clocked)
@@ -141,7 +141,7 @@ def test_a_node_that_comes_back_stops_just_what_was_replaced(clocked: Yard):
 
 
 @pytest.mark.slow
-def test_a_node_that_was_away_for_less_than_three_beats_keeps_all_it_has(clocked: Yard):
+def test_a_node_that_was_away_for_less_than_three_beats_keeps_all_it_has(clocked: CheckedYard):
     clocked.submit(web=6)
     clocked.until(lambda: [len(tasks) for tasks in clocked.running().values()] == [2, 2, 2])
     lost = follower(clocked)
@@ -154,7 +154,7 @@ def test_a_node_that_was_away_for_less_than_three_beats_keeps_all_it_has(clocked
 
 
 @pytest.mark.slow
-def test_a_drain_goes_at_its_pace_until_its_deadline(clocked: Yard):
+def test_a_drain_goes_at_its_pace_until_its_deadline(clocked: CheckedYard):
     slow = {"replicas": 4, "simulate": {"start_s": 0.4}}
     clocked.ask(ChangeService(service="web", body=slow | {"placement": {"constraints": ["node.name == node_0"]}}))
     clocked.until(lambda: clocked.placed("web") == {"node_0": 4})
@@ -174,7 +174,7 @@ def test_a_drain_goes_at_its_pace_until_its_deadline(clocked: Yard):
 
 
 @pytest.mark.slow
-def test_attempts_delays_and_ends_are_counted_on_by_every_new_leader(yard: Yard):
+def test_attempts_delays_and_ends_are_counted_on_by_every_new_leader(yard: CheckedYard):
     failing = {"simulate": {"run_s": 0.2, "exit_code": 1}, "restart": {"delay_s": 0.3, "max_attempts": 3}}
     yard.ask(ChangeService(service="web", body={"replicas": 2, **failing}))
     yard.until(lambda: len(yard.ask(DescribeService(service="web"))["history"]) >= 2)
@@ -195,7 +195,7 @@ def test_attempts_delays_and_ends_are_counted_on_by_every_new_leader(yard: Yard)
 
 
 @pytest.mark.slow
-def test_the_last_five_ends_of_each_slot_are_kept_when_the_leader_changes(yard: Yard):
+def test_the_last_five_ends_of_each_slot_are_kept_when_the_leader_changes(yard: CheckedYard):
     failing = {"simulate": {"run_s": 0.1, "exit_code": 1}, "restart": {"delay_s": 0.1}}
     yard.ask(ChangeService(service="web", body={"replicas": 2, **failing}))
     yard.run(3.0)

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.messages import LinkPolicy, UsageReport, cluster_actor
 from raftyard.actors.orchestrator import OrchestratorSettings, find_homes, start_orchestrator
@@ -28,27 +28,27 @@ AUTO = {"max": 10, "metric": "requests", "target": 50}
 QUICK = AUTO | {"every_s": 0.2, "stabilisation_s": {"down": 1.0}}
 
 
-def put(yard: Yard, name: str = "web", **spec: Any) -> dict[str, Any]:
+def put(yard: CheckedYard, name: str = "web", **spec: Any) -> dict[str, Any]:
     return dict(yard.ask(ChangeService(service=name, body=spec)))
 
 
-def patch(yard: Yard, name: str = "web", **spec: Any) -> dict[str, Any]:
+def patch(yard: CheckedYard, name: str = "web", **spec: Any) -> dict[str, Any]:
     return dict(yard.ask(ChangeService(service=name, body=spec, is_patch=True)))
 
 
-def demand(yard: Yard, requests: float) -> None:
+def demand(yard: CheckedYard, requests: float) -> None:
     patch(yard, simulate={"demand": {"requests": requests}})
 
 
-def service(yard: Yard, name: str = "web") -> dict[str, Any]:
+def service(yard: CheckedYard, name: str = "web") -> dict[str, Any]:
     return dict(yard.ask(DescribeService(service=name)))
 
 
-def scaled(yard: Yard) -> list[tuple[int, int]]:
+def scaled(yard: CheckedYard) -> list[tuple[int, int]]:
     return [(event.data["was"], event.data["replicas"]) for event in yard.events("service-scaled")]
 
 
-def test_the_usage_of_the_last_minutes_is_known(yard: Yard):
+def test_the_usage_of_the_last_minutes_is_known(yard: CheckedYard):
     put(yard, replicas=5, simulate={"usage": {"memory_mib": 64}, "demand": {"cpu_milli": 1000}})
     yard.run(60)
     patch(yard, replicas=10)
@@ -63,7 +63,7 @@ def test_the_usage_of_the_last_minutes_is_known(yard: Yard):
     assert set(usage["services"]["web"]["cpu_milli"]) == {1000.0}
 
 
-def test_the_usage_of_replicas_is_shown_for_their_service_and_their_nodes(yard: Yard):
+def test_the_usage_of_replicas_is_shown_for_their_service_and_their_nodes(yard: CheckedYard):
     put(yard, replicas=5, simulate={"usage": {"memory_mib": 64}, "demand": {"cpu_milli": 1000}})
     yard.run(16)
     assert service(yard)["usage"] == {
@@ -77,7 +77,7 @@ def test_the_usage_of_replicas_is_shown_for_their_service_and_their_nodes(yard: 
     assert node["usage"] == {"cpu_milli": 200.0, "memory_mib": 64.0}
 
 
-def test_a_node_that_was_emptied_uses_nothing_and_one_that_a_service_has_left_what_the_others_use(yard: Yard):
+def test_a_node_that_was_emptied_uses_nothing_and_one_that_a_service_has_left_what_the_others_use(yard: CheckedYard):
     put(yard, replicas=5, simulate={"usage": {"cpu_milli": 10}})
     put(yard, "other", replicas=5, simulate={"usage": {"cpu_milli": 3}})
     yard.run(16)
@@ -95,7 +95,7 @@ def test_a_node_that_was_emptied_uses_nothing_and_one_that_a_service_has_left_wh
     assert yard.ask(UpdateNodeRequest(node="node_0", body={"labels": {}}))["usage"] == {"cpu_milli": 10.0}
 
 
-def test_usage_reports_create_no_log_entries_and_are_forgotten_with_their_replicas(yard: Yard):
+def test_usage_reports_create_no_log_entries_and_are_forgotten_with_their_replicas(yard: CheckedYard):
     put(yard, replicas=5, simulate={"usage": {"cpu_milli": 10}})
     yard.run(16)
     before = yard.node(yard.leader()).raft.last_index
@@ -110,7 +110,7 @@ def test_usage_reports_create_no_log_entries_and_are_forgotten_with_their_replic
     assert not any("usage" in node["stats"] for node in yard.picture()["nodes"])
 
 
-def test_a_cluster_where_nothing_is_measured_asks_nobody_for_it(yard: Yard):
+def test_a_cluster_where_nothing_is_measured_asks_nobody_for_it(yard: CheckedYard):
     asked: list[str] = []
     yard.system.observers.append(lambda name, message: isinstance(message, UsageReport) and asked.append(name))
     put(yard, replicas=5)
@@ -121,7 +121,7 @@ def test_a_cluster_where_nothing_is_measured_asks_nobody_for_it(yard: Yard):
     assert asked
 
 
-def test_the_number_follows_the_load_up_at_once_and_down_after_the_calm(yard: Yard):
+def test_the_number_follows_the_load_up_at_once_and_down_after_the_calm(yard: CheckedYard):
     put(yard, replicas=2, autoscale=AUTO, simulate={"demand": {"requests": 100}})
     yard.run(31)
     assert scaled(yard) == []
@@ -142,7 +142,7 @@ def test_the_number_follows_the_load_up_at_once_and_down_after_the_calm(yard: Ya
     yard.settle()
 
 
-def test_a_service_at_its_target_is_not_scaled(yard: Yard):
+def test_a_service_at_its_target_is_not_scaled(yard: CheckedYard):
     put(yard, replicas=2, autoscale=AUTO, simulate={"demand": {"requests": 105}})
     yard.run(400)
     assert scaled(yard) == []
@@ -153,7 +153,7 @@ def test_a_service_at_its_target_is_not_scaled(yard: Yard):
     "before_ms", [pytest.param(ms, marks=[pytest.mark.campaign] * (ms % 200 > 0)) for ms in range(0, 600, 50)]
 )
 def test_replicas_that_begin_to_run_while_they_are_measured_are_not_taken_for_a_higher_load(before_ms: int):
-    with Yard(seed=before_ms, link=LinkPolicy(delay_s=0.02, jitter_s=0.06)) as yard:
+    with CheckedYard(seed=before_ms, link=LinkPolicy(delay_s=0.02, jitter_s=0.06)) as yard:
         yard.settle()
         put(yard, replicas=4, autoscale=AUTO, simulate={"demand": {"requests": 200}})
         yard.run(20)
@@ -165,7 +165,7 @@ def test_replicas_that_begin_to_run_while_they_are_measured_are_not_taken_for_a_
         assert service(yard)["usage"]["requests"]["total"] == 400
 
 
-def test_replicas_that_start_slowly_do_not_drive_the_number_up(yard: Yard):
+def test_replicas_that_start_slowly_do_not_drive_the_number_up(yard: CheckedYard):
     put(yard, replicas=2, autoscale=AUTO, simulate={"start_s": 70, "demand": {"requests": 300}})
     yard.run(150)
     assert scaled(yard) == [(2, 6)]
@@ -175,7 +175,7 @@ def test_replicas_that_start_slowly_do_not_drive_the_number_up(yard: Yard):
 
 @pytest.mark.parametrize("seed", range(1))
 def test_leaders_that_are_lost_change_nothing_of_a_number_that_is_right(seed: int):
-    with Yard(seed=seed) as yard:
+    with CheckedYard(seed=seed) as yard:
         yard.settle()
         put(yard, replicas=1, autoscale=AUTO, simulate={"demand": {"requests": 390}})
         yard.until(lambda: scaled(yard), within_s=40)
@@ -193,7 +193,7 @@ def test_leaders_that_are_lost_change_nothing_of_a_number_that_is_right(seed: in
         yard.settle()
 
 
-def test_a_leader_that_is_lost_while_the_load_rises_is_followed_by_one_that_scales(yard: Yard):
+def test_a_leader_that_is_lost_while_the_load_rises_is_followed_by_one_that_scales(yard: CheckedYard):
     put(yard, replicas=2, autoscale=AUTO, simulate={"demand": {"requests": 100}})
     yard.run(16)
     demand(yard, 500)
@@ -208,7 +208,7 @@ def test_a_leader_that_is_lost_while_the_load_rises_is_followed_by_one_that_scal
     assert scaled(yard) in ([(2, 10)], [(2, 5), (5, 10)])
 
 
-def test_a_users_number_counts_within_the_bounds_until_the_load_says_otherwise(yard: Yard):
+def test_a_users_number_counts_within_the_bounds_until_the_load_says_otherwise(yard: CheckedYard):
     put(yard, replicas=2, autoscale=AUTO, simulate={"demand": {"requests": 100}})
     yard.run(16)
     assert yard.submit(web=50)["placed"] == 10
@@ -220,7 +220,7 @@ def test_a_users_number_counts_within_the_bounds_until_the_load_says_otherwise(y
     assert patch(yard, replicas=6)["replicas"] == 6, "said again, it counts again"
 
 
-def test_a_patch_that_ends_autoscaling_keeps_the_number(yard: Yard):
+def test_a_patch_that_ends_autoscaling_keeps_the_number(yard: CheckedYard):
     put(yard, replicas=2, autoscale=AUTO, simulate={"demand": {"requests": 400}})
     yard.run(16)
     assert service(yard)["replicas"] == 8
@@ -230,7 +230,7 @@ def test_a_patch_that_ends_autoscaling_keeps_the_number(yard: Yard):
     assert service(yard)["spec"]["replicas"] == 8
 
 
-def test_steps_of_a_demand_come_at_their_times(yard: Yard):
+def test_steps_of_a_demand_come_at_their_times(yard: CheckedYard):
     yard.run(500)
     steps = [{"total": 100}, {"total": 450, "after_s": 60}]
     put(yard, replicas=2, autoscale=AUTO, simulate={"demand": {"requests": steps}})
@@ -240,7 +240,7 @@ def test_steps_of_a_demand_come_at_their_times(yard: Yard):
     assert scaled(yard) == [(2, 9)]
 
 
-def test_without_a_measure_nothing_is_decided_and_it_says_so(yard: Yard):
+def test_without_a_measure_nothing_is_decided_and_it_says_so(yard: CheckedYard):
     put(yard, replicas=2, autoscale=AUTO, simulate={"usage": {"cpu_milli": 5}})
     yard.run(31)
     assert service(yard)["autoscale"]["now"] == "no usage of requests has been reported"
@@ -248,7 +248,7 @@ def test_without_a_measure_nothing_is_decided_and_it_says_so(yard: Yard):
 
 
 def test_a_round_of_usage_reports_from_a_larger_cluster_is_evaluated_as_a_whole():
-    with Yard(seed=1, nodes=150, port=None, checked=False) as yard:
+    with CheckedYard(seed=1, nodes=150, port=None, checked=False) as yard:
         yard.leader()
         put(yard, replicas=100, autoscale=AUTO | {"max": 300}, simulate={"demand": {"requests": 10_000}})
         yard.run(40)
@@ -257,14 +257,14 @@ def test_a_round_of_usage_reports_from_a_larger_cluster_is_evaluated_as_a_whole(
 
 
 @pytest.fixture(params=["virtual", "live"])
-def clocked(request: pytest.FixtureRequest) -> Iterator[Yard]:
+def clocked(request: pytest.FixtureRequest) -> Iterator[CheckedYard]:
     system = Virtual(seed=1, raise_crashes=True) if request.param == "virtual" else Live(seed=1)
-    with Yard(system, checked=request.param == "virtual") as yard:
+    with CheckedYard(system, checked=request.param == "virtual") as yard:
         yard.begin()
         yield yard
 
 
-def test_the_number_of_replicas_follows_the_load_on_both_clocks(clocked: Yard):
+def test_the_number_of_replicas_follows_the_load_on_both_clocks(clocked: CheckedYard):
     put(clocked, replicas=1, autoscale=QUICK, simulate={"demand": {"requests": 40}})
     clocked.until(lambda: service(clocked).get("usage"))
     demand(clocked, 300)
@@ -277,7 +277,7 @@ def test_the_number_of_replicas_follows_the_load_on_both_clocks(clocked: Yard):
 # placement by what is used
 
 
-def test_a_service_is_placed_and_planned_on_the_least_used_nodes(yard: Yard):
+def test_a_service_is_placed_and_planned_on_the_least_used_nodes(yard: CheckedYard):
     for node, cpu_milli in (("node_0", 2_000), ("node_1", 2_000), ("node_2", 500), ("node_3", 500), ("node_4", 500)):
         yard.ask(UpdateNodeRequest(node=node, body={"resources": {"cpu_milli": cpu_milli}}))
     hot = {"simulate": {"usage": {"cpu_milli": 400}}}
@@ -297,7 +297,7 @@ def test_a_service_is_placed_and_planned_on_the_least_used_nodes(yard: Yard):
     assert set(told["nodes"]) == {yard.address(node) for node in yard.names()}
 
 
-def test_a_new_leader_measures_anew_and_places_by_that(yard: Yard):
+def test_a_new_leader_measures_anew_and_places_by_that(yard: CheckedYard):
     put(yard, "hot", replicas=1, simulate={"usage": {"cpu_milli": 9}})
     yard.run(20)
     old = yard.leader()

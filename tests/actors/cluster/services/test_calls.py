@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from yard import History, Yard
+from checked_yard import CheckedYard, History
 
 from raftyard.actors.errors import InvalidRequest, QueueFull, UnknownCall
 from raftyard.actors.messages import LinkPolicy, Message, Submit, node_actor
@@ -20,13 +20,13 @@ from raftyard.actors.state.values.commands import ServiceCall, ServiceRequest, S
 from raftyard.actors.system import Traced
 
 
-def isolate_all(yard: Yard) -> None:
+def isolate_all(yard: CheckedYard) -> None:
     yard.cut(*[(a, b) for a in yard.names() for b in yard.names() if a != b])
     yard.until(lambda: yard.front().leader is None)
 
 
 @pytest.mark.slow
-def test_a_call_is_answered_at_once_and_then_spread(yard: Yard):
+def test_a_call_is_answered_at_once_and_then_spread(yard: CheckedYard):
     answer = yard.submit(wait_s=None, web=99)
     assert answer["status"] == "spreading pending" and "log_index" not in answer
     yard.settle()
@@ -35,12 +35,12 @@ def test_a_call_is_answered_at_once_and_then_spread(yard: Yard):
     assert sorted(call["load_distribution"].values()) == [19, 20, 20, 20, 20]
 
 
-def test_a_waiting_client_is_answered_once_its_call_has_been_executed(yard: Yard):
+def test_a_waiting_client_is_answered_once_its_call_has_been_executed(yard: CheckedYard):
     answer = yard.submit(wait_s=5.0, web=5)
     assert (answer["status"], answer["placed"], answer["pending"]) == ("executed", 5, 0)
 
 
-def test_a_client_that_waited_in_vain_receives_the_status_of_its_call(yard: Yard):
+def test_a_client_that_waited_in_vain_receives_the_status_of_its_call(yard: CheckedYard):
     isolate_all(yard)
     before = yard.now
     assert yard.submit(wait_s=2.0, web=5)["status"] == "spreading pending"
@@ -48,7 +48,7 @@ def test_a_client_that_waited_in_vain_receives_the_status_of_its_call(yard: Yard
 
 
 @pytest.mark.slow
-def test_the_same_name_sets_the_number_and_does_not_add(yard: Yard):
+def test_the_same_name_sets_the_number_and_does_not_add(yard: CheckedYard):
     yard.submit(web=10)
     yard.submit(web=4)
     assert sum(yard.placed("web").values()) == 4
@@ -58,7 +58,7 @@ def test_the_same_name_sets_the_number_and_does_not_add(yard: Yard):
 def test_a_call_with_many_services_is_executed_in_parts_which_the_next_leader_continues():
     """In one step, it would take so long that the others would elect another leader meanwhile, who begins again."""
     services = {f"s{number}": 2 for number in range(110)}
-    with Yard(link=LinkPolicy(delay_s=0.01)) as yard:
+    with CheckedYard(link=LinkPolicy(delay_s=0.01)) as yard:
         yard.submit(s3=7)
         answer = yard.submit(wait_s=None, **services)
         yard.until(lambda: (head := yard.state().head()) is not None and head.done == 2 * CALL_SLICE, step_s=0.001)
@@ -72,7 +72,7 @@ def test_a_call_with_many_services_is_executed_in_parts_which_the_next_leader_co
 
 @pytest.mark.slow
 @pytest.mark.parametrize("spec", [{"mode": "global"}, {"mode": "global-job"}])
-def test_a_call_for_a_global_service_fails_with_what_to_do_and_holds_nothing_up(yard: Yard, spec):
+def test_a_call_for_a_global_service_fails_with_what_to_do_and_holds_nothing_up(yard: CheckedYard, spec):
     yard.ask(ChangeService(service="logs", body=spec))
     answer = yard.submit(wait_s=5.0, logs=7)
     assert answer["status"] == "failed"
@@ -81,7 +81,7 @@ def test_a_call_for_a_global_service_fails_with_what_to_do_and_holds_nothing_up(
 
 
 @pytest.mark.release("long-tests")
-def test_a_burst_of_200_calls_is_executed_whole_and_in_order(yard: Yard):
+def test_a_burst_of_200_calls_is_executed_whole_and_in_order(yard: CheckedYard):
     yard.promises.with_states = False  # the states of 800 entries with 200 services take long to compare
     calls = [yard.submit(wait_s=None, **{f"s{n}": 1})["service_id"] for n in range(200)]
     yard.until(lambda: all(yard.call(call)["status"] == "executed" for call in calls[-1:]), within_s=30.0)
@@ -94,7 +94,7 @@ def test_a_burst_of_200_calls_is_executed_whole_and_in_order(yard: Yard):
 
 
 @pytest.mark.slow
-def test_waiting_calls_for_one_service_become_one_and_those_for_others_do_not(yard: Yard):
+def test_waiting_calls_for_one_service_become_one_and_those_for_others_do_not(yard: CheckedYard):
     isolate_all(yard)
     yard.submit(wait_s=None, first=1)
     older = yard.submit(wait_s=None, web=6)["service_id"]
@@ -108,7 +108,7 @@ def test_waiting_calls_for_one_service_become_one_and_those_for_others_do_not(ya
 
 
 @pytest.mark.slow
-def test_the_same_idempotency_key_is_the_same_call(yard: Yard):
+def test_the_same_idempotency_key_is_the_same_call(yard: CheckedYard):
     body = {"container": {"id": 5, "replicas": 25}}
     first = yard.ask(SubmitServiceCall(body=body, idempotency_key="k", wait_s=5.0))
     yard.submit(**{"id-5": 3})
@@ -118,7 +118,7 @@ def test_the_same_idempotency_key_is_the_same_call(yard: Yard):
 
 
 @pytest.mark.slow
-def test_an_idempotency_key_holds_across_a_crash_of_the_front_door(yard: Yard):
+def test_an_idempotency_key_holds_across_a_crash_of_the_front_door(yard: CheckedYard):
     body = {"container": {"id": 5, "replicas": 25}}
     first = yard.ask(SubmitServiceCall(body=body, idempotency_key="k", wait_s=5.0))
     yard.crash("cluster/0")
@@ -129,7 +129,7 @@ def test_an_idempotency_key_holds_across_a_crash_of_the_front_door(yard: Yard):
 
 @pytest.mark.slow
 def test_a_full_queue_says_so_and_takes_calls_again_after_the_heal():
-    with Yard(seed=2, queue_limit=10) as yard:
+    with CheckedYard(seed=2, queue_limit=10) as yard:
         yard.settle()
         isolate_all(yard)
         calls = [yard.submit(wait_s=None, **{f"s{n}": 1})["service_id"] for n in range(10)]
@@ -146,7 +146,7 @@ def test_a_full_queue_says_so_and_takes_calls_again_after_the_heal():
 @pytest.mark.parametrize("after", range(0, 60, 3))
 def test_a_call_is_executed_once_wherever_in_its_life_the_leader_crashes(after: int):
     """The leader crashes when so many messages have been handled since the call came."""
-    with Yard(seed=3) as yard:
+    with CheckedYard(seed=3) as yard:
         yard.settle()
         leader = yard.leader()
         call = yard.later(SubmitServiceCall(body={"container": {"name": "web", "replicas": 10}}))
@@ -162,7 +162,7 @@ def test_a_call_is_executed_once_wherever_in_its_life_the_leader_crashes(after: 
 @pytest.mark.slow
 @pytest.mark.parametrize("every_ms", range(1, 11))
 def test_calls_keep_their_order_while_leadership_is_handed_over(every_ms: int):
-    with Yard(seed=4, link=LinkPolicy(delay_s=0.02)) as yard:
+    with CheckedYard(seed=4, link=LinkPolicy(delay_s=0.02)) as yard:
         yard.settle()
         yard.later(TransferRequest())
         for number in range(1, 31):
@@ -175,7 +175,7 @@ def test_calls_keep_their_order_while_leadership_is_handed_over(every_ms: int):
 
 
 @pytest.mark.slow
-def test_a_leader_takes_no_command_before_the_one_that_its_session_sent_ahead_of_it(yard: Yard):
+def test_a_leader_takes_no_command_before_the_one_that_its_session_sent_ahead_of_it(yard: CheckedYard):
     """The first was refused, say, while leadership was handed over: the second may not overtake it."""
     leader = node_actor("0", yard.leader())
 
@@ -195,7 +195,7 @@ def test_a_leader_takes_no_command_before_the_one_that_its_session_sent_ahead_of
 
 
 @pytest.mark.slow
-def test_the_front_door_starts_anew_when_the_cluster_has_forgotten_it(yard: Yard):
+def test_the_front_door_starts_anew_when_the_cluster_has_forgotten_it(yard: CheckedYard):
     """Its session expired: service calls have ids, so they are sent again under another one, and none is lost."""
     yard.submit(web=1)
     yard.settle()
@@ -217,14 +217,14 @@ def test_the_front_door_starts_anew_when_the_cluster_has_forgotten_it(yard: Yard
         ([], "$"),
     ],
 )
-def test_a_call_that_makes_no_sense_is_refused_with_its_path(yard: Yard, body, path):
+def test_a_call_that_makes_no_sense_is_refused_with_its_path(yard: CheckedYard, body, path):
     with pytest.raises(InvalidRequest) as caught:
         yard.ask(SubmitServiceCall(body=body))
     assert caught.value.path == path and caught.value.hint
     assert yard.picture()["services"] == []
 
 
-def test_unknown_calls_are_named(yard: Yard):
+def test_unknown_calls_are_named(yard: CheckedYard):
     with pytest.raises(UnknownCall, match="no service calls yet"):
         yard.ask(DescribeCall())
     yard.submit(web=1)
@@ -232,7 +232,7 @@ def test_unknown_calls_are_named(yard: Yard):
         yard.ask(DescribeCall(call="nope"))
 
 
-def test_the_state_shows_the_last_call_and_how_the_load_is_spread(yard: Yard):
+def test_the_state_shows_the_last_call_and_how_the_load_is_spread(yard: CheckedYard):
     yard.submit(web=99)
     state = yard.ask(DescribeCluster(detail="state"))
     assert state["last_call"]["status"] == "executed"
@@ -240,7 +240,9 @@ def test_the_state_shows_the_last_call_and_how_the_load_is_spread(yard: Yard):
     assert sum(node["stats"]["load"] for node in state["nodes"]) == 99
 
 
-def test_the_services_of_state_are_those_that_the_leader_has_confirmed(yard: Yard, monkeypatch: pytest.MonkeyPatch):
+def test_the_services_of_state_are_those_that_the_leader_has_confirmed(
+    yard: CheckedYard, monkeypatch: pytest.MonkeyPatch
+):
     """Not those of another question to the nodes, which may be late, or answered by one that no longer leads."""
     yard.submit(web=3)
     described = Node.describe
@@ -252,14 +254,14 @@ def test_the_services_of_state_are_those_that_the_leader_has_confirmed(yard: Yar
     assert [service["name"] for service in yard.picture(detail="state")["services"]] == ["web"]
 
 
-def with_key(yard: Yard, body: dict[str, object], wait_s: float | None = None) -> dict[str, object]:
+def with_key(yard: CheckedYard, body: dict[str, object], wait_s: float | None = None) -> dict[str, object]:
     return dict(yard.ask(SubmitServiceCall(body=body, idempotency_key="k", wait_s=wait_s)))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("wait_s", [None, 5.0])
 @pytest.mark.parametrize("between", ["nothing", "its end", "another leader", "another front door"])
-def test_a_key_that_comes_again_with_another_body_is_refused(yard: Yard, between: str, wait_s: float | None):
+def test_a_key_that_comes_again_with_another_body_is_refused(yard: CheckedYard, between: str, wait_s: float | None):
     body, other = {"container": {"id": 5, "replicas": 25}}, {"container": {"id": 5, "replicas": 26}}
     first = with_key(yard, body)
     if between != "nothing":
@@ -280,7 +282,7 @@ def test_a_key_that_comes_again_with_another_body_is_refused(yard: Yard, between
 
 
 @pytest.mark.slow
-def test_a_key_whose_call_no_leader_has_yet_is_refused_with_another_body_too(yard: Yard):
+def test_a_key_whose_call_no_leader_has_yet_is_refused_with_another_body_too(yard: CheckedYard):
     isolate_all(yard)
     yard.run(3.0)
     first = with_key(yard, {"container": {"id": 5, "replicas": 25}})
@@ -292,7 +294,7 @@ def test_a_key_whose_call_no_leader_has_yet_is_refused_with_another_body_too(yar
     assert sum(yard.placed("id-5").values()) == 25
 
 
-def steps_until_answered(yard: Yard, message: Message) -> list[str]:
+def steps_until_answered(yard: CheckedYard, message: Message) -> list[str]:
     """The messages of which each one was sent in the handling of the one before, the first by the asker."""
     handled: dict[int, Traced] = {}
     answered_in: list[int] = []
@@ -308,7 +310,7 @@ def steps_until_answered(yard: Yard, message: Message) -> list[str]:
 
 
 @pytest.mark.slow
-def test_an_answer_follows_the_commit_without_another_question(yard: Yard):
+def test_an_answer_follows_the_commit_without_another_question(yard: CheckedYard):
     yard.begin()
     committed = ["Append", "AppendReply"]
     call = SubmitServiceCall(body={"container": {"name": "web", "replicas": 5}}, wait_s=5.0)
@@ -325,7 +327,7 @@ WEB = {"container": {"name": "web", "replicas": 3}}
 
 
 @pytest.mark.parametrize("key", [None, "k"])
-def test_a_call_is_answered_once_it_is_committed_even_if_it_is_sent_twice(yard: Yard, key: str | None):
+def test_a_call_is_answered_once_it_is_committed_even_if_it_is_sent_twice(yard: CheckedYard, key: str | None):
     answers = [yard.later(SubmitServiceCall(body=WEB, idempotency_key=key)) for _ in range(2)]
     for answer in answers:
         assert yard.system.run_until(lambda answer=answer: answer.kept, 1.0)
@@ -335,7 +337,7 @@ def test_a_call_is_answered_once_it_is_committed_even_if_it_is_sent_twice(yard: 
 
 @pytest.mark.slow
 def test_calls_that_no_leader_commits_say_so_and_are_named_when_they_are_dropped(caplog):
-    with Yard(nodes=3) as yard:
+    with CheckedYard(nodes=3) as yard:
         yard.settle()
         stored = yard.ask(SubmitServiceCall(body=WEB))
         yard.cut(*[(a, b) for a in yard.names() for b in yard.names() if a != b])

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.leader.services.cron_schedules import due_after, due_before, shown
@@ -22,20 +22,20 @@ pytestmark = pytest.mark.release("long-tests")
 CRON = {"mode": "cron", "schedule": "* * * * *", "simulate": {"run_s": 5}}
 
 
-def put(yard: Yard, name: str = "job", **spec: Any) -> dict[str, Any]:
+def put(yard: CheckedYard, name: str = "job", **spec: Any) -> dict[str, Any]:
     return dict(yard.ask(ChangeService(service=name, body=CRON | spec)))
 
 
-def service(yard: Yard, name: str = "job") -> dict[str, Any]:
+def service(yard: CheckedYard, name: str = "job") -> dict[str, Any]:
     return dict(yard.ask(DescribeService(service=name)))
 
 
-def minutes(yard: Yard, kind: str = "cron-run") -> list[float]:
+def minutes(yard: CheckedYard, kind: str = "cron-run") -> list[float]:
     """When runs were due, in minutes since the system started."""
     return [(event.data["due_ms"] - EPOCH_NS // 1_000_000) / 60_000 for event in yard.events(kind)]
 
 
-def lose_all_leaders(yard: Yard, for_s: float) -> None:
+def lose_all_leaders(yard: CheckedYard, for_s: float) -> None:
     """No majority for a time."""
     names = yard.names()
     yard.cut(*[(a, b) for a in names for b in names if a != b])
@@ -45,7 +45,7 @@ def lose_all_leaders(yard: Yard, for_s: float) -> None:
     yard.run(2.0)
 
 
-def test_a_run_begins_when_it_is_due_and_the_answer_says_when_that_is(yard: Yard):
+def test_a_run_begins_when_it_is_due_and_the_answer_says_when_that_is(yard: CheckedYard):
     made = put(yard, replicas=3, time_zone="Europe/Berlin")
     assert (made["replicas"], made["placed"], made["pending"]) == (0, 0, 0)
     yard.run(59)
@@ -71,7 +71,7 @@ def test_a_run_begins_when_it_is_due_and_the_answer_says_when_that_is(yard: Yard
     yard.settle()
 
 
-def test_between_runs_nothing_is_written(yard: Yard):
+def test_between_runs_nothing_is_written(yard: CheckedYard):
     put(yard, schedule="*/10 * * * *")
     yard.run(5)
     before = yard.node(yard.leader()).raft.last_index
@@ -81,7 +81,7 @@ def test_between_runs_nothing_is_written(yard: Yard):
 
 @pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.campaign)])
 def test_no_run_is_lost_or_doubled_while_leaders_come_and_go(seed: int):
-    with Yard(seed=seed) as yard:
+    with CheckedYard(seed=seed) as yard:
         yard.settle()
         put(yard, replicas=2)
         for _ in range(6):
@@ -97,7 +97,7 @@ def test_no_run_is_lost_or_doubled_while_leaders_come_and_go(seed: int):
         yard.settle()
 
 
-def test_missed_runs_within_the_window_are_made_up_for_by_a_single_run(yard: Yard):
+def test_missed_runs_within_the_window_are_made_up_for_by_a_single_run(yard: CheckedYard):
     put(yard)
     yard.run(62)
     lose_all_leaders(yard, 200)
@@ -107,7 +107,7 @@ def test_missed_runs_within_the_window_are_made_up_for_by_a_single_run(yard: Yar
     assert service(yard)["cron"]["missed"] == 2
 
 
-def test_runs_missed_before_the_window_are_not_made_up_for(yard: Yard):
+def test_runs_missed_before_the_window_are_not_made_up_for(yard: CheckedYard):
     put(yard, schedule="*/10 * * * *", window_s=60)
     yard.run(590)
     lose_all_leaders(yard, 120)
@@ -116,7 +116,7 @@ def test_runs_missed_before_the_window_are_not_made_up_for(yard: Yard):
     assert minutes(yard) == [20]
 
 
-def test_a_run_that_takes_longer_than_its_schedule_is_as_its_overlap_rule_says(yard: Yard):
+def test_a_run_that_takes_longer_than_its_schedule_is_as_its_overlap_rule_says(yard: CheckedYard):
     for overlap in ("forbid", "allow", "replace"):
         put(yard, overlap, overlap=overlap, replicas=2, simulate={"run_s": 90})
     yard.run(130)
@@ -129,7 +129,7 @@ def test_a_run_that_takes_longer_than_its_schedule_is_as_its_overlap_rule_says(y
     yard.settle()
 
 
-def test_a_cron_service_without_replicas_rests_and_does_not_make_up_for_missed_runs(yard: Yard):
+def test_a_cron_service_without_replicas_rests_and_does_not_make_up_for_missed_runs(yard: CheckedYard):
     put(yard, replicas=0)
     before = yard.node(yard.leader()).raft.last_index
     yard.run(300)
@@ -142,7 +142,7 @@ def test_a_cron_service_without_replicas_rests_and_does_not_make_up_for_missed_r
     assert minutes(yard) == [6]
 
 
-def test_removing_a_cron_service_stops_its_current_run(yard: Yard):
+def test_removing_a_cron_service_stops_its_current_run(yard: CheckedYard):
     put(yard, replicas=2, simulate={})
     yard.run(65)
     assert sum(yard.placed("job").values()) == 2
@@ -152,14 +152,14 @@ def test_removing_a_cron_service_stops_its_current_run(yard: Yard):
     yard.settle()
 
 
-def test_all_cron_services_that_are_due_at_once_run(yard: Yard):
+def test_all_cron_services_that_are_due_at_once_run(yard: CheckedYard):
     for n in range(120):
         put(yard, f"job-{n}", simulate={"run_s": 1})
     yard.run(62 - yard.now % 60 + 5)
     assert len({event.data["service"] for event in yard.events("cron-run")}) == 120
 
 
-def test_a_schedule_or_a_time_zone_that_is_none_is_refused(yard: Yard):
+def test_a_schedule_or_a_time_zone_that_is_none_is_refused(yard: CheckedYard):
     for wrong, path in (({"schedule": "61 * * * *"}, "$.schedule"), ({"time_zone": "Mars"}, "$.time_zone")):
         with pytest.raises(InvalidRequest) as caught:
             put(yard, **wrong)
@@ -167,14 +167,14 @@ def test_a_schedule_or_a_time_zone_that_is_none_is_refused(yard: Yard):
 
 
 @pytest.fixture(params=["virtual", "live"])
-def clocked(request: pytest.FixtureRequest) -> Iterator[Yard]:
+def clocked(request: pytest.FixtureRequest) -> Iterator[CheckedYard]:
     system = Virtual(seed=1, raise_crashes=True) if request.param == "virtual" else Live(seed=1)
-    with Yard(system, checked=request.param == "virtual") as yard:
+    with CheckedYard(system, checked=request.param == "virtual") as yard:
         yard.begin()
         yield yard
 
 
-def test_a_cron_service_can_run_every_second_on_both_clocks(clocked: Yard):
+def test_a_cron_service_can_run_every_second_on_both_clocks(clocked: CheckedYard):
     put(clocked, schedule="* * * * * *", simulate={"run_s": 0.1})
     clocked.until(lambda: len(clocked.events("cron-run")) >= 3)
     due = [event.data["due_ms"] for event in clocked.events("cron-run")]
@@ -182,7 +182,7 @@ def test_a_cron_service_can_run_every_second_on_both_clocks(clocked: Yard):
     clocked.until(lambda: service(clocked)["completed"] == 1)
 
 
-def test_a_clock_that_was_a_month_ahead_for_a_moment_stops_nothing(yard: Yard):
+def test_a_clock_that_was_a_month_ahead_for_a_moment_stops_nothing(yard: CheckedYard):
     put(yard)
     yard.run(130)
     month_ns = 30 * 86_400 * 10**9

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.errors import (
     Conflict,
@@ -25,11 +25,11 @@ from raftyard.actors.requests import (
 from raftyard.actors.system import Live, Virtual
 
 
-def plan(yard: Yard, **body):
+def plan(yard: CheckedYard, **body):
     return yard.ask(DescribePlan(body=body))
 
 
-def put(yard: Yard, name: str, version: int | None = None, **spec):
+def put(yard: CheckedYard, name: str, version: int | None = None, **spec):
     return yard.ask(ChangeService(service=name, body=spec, version=version))
 
 
@@ -41,13 +41,13 @@ def gains(planned, name: str):
 @pytest.fixture(params=["virtual", "live"])
 def either(request):
     system = Virtual(seed=3, raise_crashes=True, codec_check=True) if request.param == "virtual" else Live(seed=3)
-    with Yard(system, checked=request.param == "virtual") as made:
+    with CheckedYard(system, checked=request.param == "virtual") as made:
         made.begin()
         yield made
 
 
 @pytest.mark.slow
-def test_a_plan_predicts_what_happens_on_both_clocks(either: Yard):
+def test_a_plan_predicts_what_happens_on_both_clocks(either: CheckedYard):
     spec = {"image": "nginx", "replicas": 12}
     planned = plan(either, service={"name": "web", "spec": spec})
     assert planned["summary"]["starts"] == 12
@@ -62,7 +62,7 @@ def test_a_plan_predicts_what_happens_on_both_clocks(either: Yard):
 
 
 @pytest.mark.slow
-def test_a_version_that_was_planned_on_is_refused_once_somebody_else_was_quicker(yard: Yard):
+def test_a_version_that_was_planned_on_is_refused_once_somebody_else_was_quicker(yard: CheckedYard):
     put(yard, "web", replicas=3)
     version = plan(yard, service={"name": "web", "patch": {"replicas": 9}})["services"][0]["version"]
     put(yard, "web", replicas=4)
@@ -73,7 +73,7 @@ def test_a_version_that_was_planned_on_is_refused_once_somebody_else_was_quicker
 
 
 @pytest.mark.slow
-def test_a_drain_is_planned_by_the_address_of_the_node(yard: Yard):
+def test_a_drain_is_planned_by_the_address_of_the_node(yard: CheckedYard):
     put(yard, "web", replicas=10)
     yard.settle()
     before = yard.ask(DescribeService(service="web"))["load_distribution"]
@@ -88,13 +88,13 @@ def test_a_drain_is_planned_by_the_address_of_the_node(yard: Yard):
     assert {node: count for node, count in moved.items() if count} == gains(planned, "web")
 
 
-def test_the_loss_of_a_majority_says_that_nobody_would_decide(yard: Yard):
+def test_the_loss_of_a_majority_says_that_nobody_would_decide(yard: CheckedYard):
     assert plan(yard, loss=["node_0", "localhost:8002"])["voters"] == {"count": 5, "left": 3, "is_majority": True}
     assert not plan(yard, loss=["node_0", "node_1", "node_2"])["voters"]["is_majority"]
 
 
 @pytest.mark.slow
-def test_every_node_in_turn_is_asked_about(yard: Yard):
+def test_every_node_in_turn_is_asked_about(yard: CheckedYard):
     put(yard, "web", replicas=10)
     yard.settle()
     report = plan(yard, loss="each")
@@ -109,7 +109,7 @@ def test_every_node_in_turn_is_asked_about(yard: Yard):
 
 
 @pytest.mark.slow
-def test_several_plans_are_made_one_after_the_other(yard: Yard):
+def test_several_plans_are_made_one_after_the_other(yard: CheckedYard):
     bodies = [{"call": {"container": {"id": number, "replicas": number}}} for number in range(1, 6)]
     asked = [yard.later(DescribePlan(body=body)) for body in bodies]
     yard.run(1.0)
@@ -117,7 +117,7 @@ def test_several_plans_are_made_one_after_the_other(yard: Yard):
 
 
 @pytest.mark.slow
-def test_the_cluster_goes_on_while_a_plan_is_made(yard: Yard, monkeypatch):
+def test_the_cluster_goes_on_while_a_plan_is_made(yard: CheckedYard, monkeypatch):
     """Nothing is applied while the state is copied, bit by bit; all of it is afterwards."""
     monkeypatch.setattr("raftyard.actors.state.forks.LARGE", 0)
     put(yard, "web", replicas=3)
@@ -147,14 +147,14 @@ def test_the_cluster_goes_on_while_a_plan_is_made(yard: Yard, monkeypatch):
         ({"call": {"container": {"id": 1}}}, "$.call.container.replicas"),
     ],
 )
-def test_a_mistake_in_a_plan_is_reported_with_its_path(yard: Yard, body, path):
+def test_a_mistake_in_a_plan_is_reported_with_its_path(yard: CheckedYard, body, path):
     with pytest.raises(InvalidRequest) as caught:
         plan(yard, **body)
     assert caught.value.path == path
     assert caught.value.hint
 
 
-def test_impossible_changes_cannot_be_planned(yard: Yard):
+def test_impossible_changes_cannot_be_planned(yard: CheckedYard):
     with pytest.raises(UnknownNode):
         plan(yard, drain=["node_77"])
     with pytest.raises(UnknownService):
@@ -167,7 +167,7 @@ def test_impossible_changes_cannot_be_planned(yard: Yard):
     assert caught.value.path == "$.service.patch.replicas"
 
 
-def test_without_a_leader_there_is_no_plan(yard: Yard):
+def test_without_a_leader_there_is_no_plan(yard: CheckedYard):
     put(yard, "web", replicas=1)
     for node in yard.names():
         yard.cut(*yard.outgoing(node))
@@ -176,7 +176,7 @@ def test_without_a_leader_there_is_no_plan(yard: Yard):
         plan(yard, drain=["node_0"])
 
 
-def test_a_copy_for_a_backup_is_kept_as_long_as_somebody_reads_it(yard: Yard, monkeypatch: pytest.MonkeyPatch):
+def test_a_copy_for_a_backup_is_kept_as_long_as_somebody_reads_it(yard: CheckedYard, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(copies, "KEEP_S", 2.0)
     first = yard.ask(CopyState())
     rest = CopyState(version=first["version"], offset=10)

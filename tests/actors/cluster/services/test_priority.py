@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.requests import (
@@ -20,27 +20,27 @@ from raftyard.actors.system import Live, Virtual
 
 
 @pytest.fixture(params=["virtual", "live"])
-def clocked(request: pytest.FixtureRequest) -> Iterator[Yard]:
+def clocked(request: pytest.FixtureRequest) -> Iterator[CheckedYard]:
     system = Virtual(seed=1, raise_crashes=True) if request.param == "virtual" else Live(seed=1)
-    with Yard(system, checked=request.param == "virtual", nodes=3, capacity=4) as yard:
+    with CheckedYard(system, checked=request.param == "virtual", nodes=3, capacity=4) as yard:
         yard.begin()
         yield yard
 
 
-def put(yard: Yard, name: str, **spec: object) -> None:
+def put(yard: CheckedYard, name: str, **spec: object) -> None:
     yard.ask(ChangeService(service=name, body=spec))
 
 
-def placed(yard: Yard) -> dict[str, int]:
+def placed(yard: CheckedYard) -> dict[str, int]:
     return {service["name"]: service["placed"] for service in yard.picture()["services"]}
 
 
-def reason(yard: Yard, name: str) -> str:
+def reason(yard: CheckedYard, name: str) -> str:
     return str(yard.ask(DescribeService(service=name)).get("reason", ""))
 
 
 @pytest.mark.slow
-def test_preemption_is_off_until_it_is_switched_on_and_victims_come_back(clocked: Yard):
+def test_preemption_is_off_until_it_is_switched_on_and_victims_come_back(clocked: CheckedYard):
     assert clocked.ask(DescribeSettings()) == {"preemption": False}
     put(clocked, "batch", replicas=12, priority=20)
     clocked.until(lambda: placed(clocked) == {"batch": 12})
@@ -60,7 +60,7 @@ def test_preemption_is_off_until_it_is_switched_on_and_victims_come_back(clocked
 
 
 @pytest.mark.slow
-def test_a_plan_says_who_has_to_go_and_so_it_happens(clocked: Yard):
+def test_a_plan_says_who_has_to_go_and_so_it_happens(clocked: CheckedYard):
     clocked.ask(ChangeSettings(body={"preemption": True}))
     put(clocked, "batch", replicas=12, priority=20)
     clocked.until(lambda: placed(clocked) == {"batch": 12})
@@ -76,7 +76,7 @@ def test_a_plan_says_who_has_to_go_and_so_it_happens(clocked: Yard):
     clocked.until(lambda: placed(clocked) == {"batch": 10, "api": 2})
 
 
-def test_the_setting_survives_its_leader(yard: Yard):
+def test_the_setting_survives_its_leader(yard: CheckedYard):
     yard.ask(ChangeSettings(body={"preemption": True}))
     old = yard.leader()
     yard.cut(*yard.around(old))
@@ -94,21 +94,21 @@ def test_the_setting_survives_its_leader(yard: Yard):
         ([], "$", 'send for example {"preemption": true}'),
     ],
 )
-def test_a_wrong_setting_is_answered_with_its_path(yard: Yard, body: object, path: str, hint: str):
+def test_a_wrong_setting_is_answered_with_its_path(yard: CheckedYard, body: object, path: str, hint: str):
     with pytest.raises(InvalidRequest) as wrong:
         yard.ask(ChangeSettings(body=body))
     assert (wrong.value.path, wrong.value.hint) == (path, hint)
 
 
 @pytest.mark.parametrize("priority", [-1, 101])
-def test_a_priority_is_from_0_to_100(yard: Yard, priority: int):
+def test_a_priority_is_from_0_to_100(yard: CheckedYard, priority: int):
     with pytest.raises(InvalidRequest) as wrong:
         yard.ask(ChangeService(service="web", body={"priority": priority}))
     assert (wrong.value.path, wrong.value.hint) == ("$.priority", "use 0 to 100")
 
 
 @pytest.mark.slow
-def test_another_priority_replaces_no_replica(yard: Yard):
+def test_another_priority_replaces_no_replica(yard: CheckedYard):
     put(yard, "web", replicas=3, priority=50)
     yard.settle()
     running = yard.running()

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, NoLeader
 from raftyard.actors.requests import (
@@ -26,14 +26,14 @@ SLOW = {"start_s": 0.5}
 
 
 @pytest.fixture(params=["virtual", "live"])
-def clocked(request: pytest.FixtureRequest) -> Iterator[Yard]:
+def clocked(request: pytest.FixtureRequest) -> Iterator[CheckedYard]:
     system = Virtual(seed=1, raise_crashes=True) if request.param == "virtual" else Live(seed=1)
-    with Yard(system, checked=request.param == "virtual", capacity=20) as yard:
+    with CheckedYard(system, checked=request.param == "virtual", capacity=20) as yard:
         yard.begin()
         yield yard
 
 
-def grow(yard: Yard, **spec: Any) -> None:
+def grow(yard: CheckedYard, **spec: Any) -> None:
     """Fifty replicas on five nodes, and a sixth node that has none."""
     yard.ask(ChangeService(service="web", body={"replicas": 50, **spec}))
     yard.until(lambda: sum(yard.placed("web").values()) == 50)
@@ -41,11 +41,11 @@ def grow(yard: Yard, **spec: Any) -> None:
     yard.until(lambda: yard.state().node("node_5") is not None)
 
 
-def shown(yard: Yard) -> dict[str, Any]:
+def shown(yard: CheckedYard) -> dict[str, Any]:
     return dict(yard.ask(DescribeRebalance()))
 
 
-def test_a_dry_run_says_what_the_rebalance_then_does(clocked: Yard):
+def test_a_dry_run_says_what_the_rebalance_then_does(clocked: CheckedYard):
     grow(clocked)
     plan = clocked.ask(RebalanceRequest(max_moves=100))
     assert plan["state"] == "planned"
@@ -62,7 +62,7 @@ def test_a_dry_run_says_what_the_rebalance_then_does(clocked: Yard):
     assert clocked.ask(RebalanceRequest())["state"] == "even"
 
 
-def test_an_impossible_rebalance_is_refused_with_a_hint(yard: Yard):
+def test_an_impossible_rebalance_is_refused_with_a_hint(yard: CheckedYard):
     with pytest.raises(InvalidRequest) as wrong:
         yard.ask(RebalanceRequest(max_moves=0))
     assert (wrong.value.path, wrong.value.hint) == ("$.max_moves", "use 1 to 1000")
@@ -75,16 +75,16 @@ def test_an_impossible_rebalance_is_refused_with_a_hint(yard: Yard):
 
 
 @pytest.fixture
-def growing() -> Iterator[Yard]:
+def growing() -> Iterator[CheckedYard]:
     """A sixth node has joined, and replicas start slowly."""
-    with Yard(seed=1, capacity=20) as yard:
+    with CheckedYard(seed=1, capacity=20) as yard:
         yard.settle()
         grow(yard, simulate=SLOW)
         yard.settle()
         yield yard
 
 
-def test_a_rebalance_moves_max_parallel_replicas_at_once_and_a_second_one_is_a_conflict(growing: Yard):
+def test_a_rebalance_moves_max_parallel_replicas_at_once_and_a_second_one_is_a_conflict(growing: CheckedYard):
     growing.ask(RebalanceRequest(max_parallel=2, dry_run=False))
     with pytest.raises(Conflict) as told:
         growing.ask(RebalanceRequest(dry_run=False))
@@ -100,7 +100,7 @@ def test_a_rebalance_moves_max_parallel_replicas_at_once_and_a_second_one_is_a_c
     assert [event.data.get("state") for event in events[-2:]] == ["moved", None]
 
 
-def test_a_stopped_rebalance_completes_the_moves_that_have_begun(growing: Yard):
+def test_a_stopped_rebalance_completes_the_moves_that_have_begun(growing: CheckedYard):
     growing.ask(RebalanceRequest(dry_run=False))
     growing.until(lambda: shown(growing)["moving"] == 1)
     growing.ask(StopRebalance())
@@ -111,7 +111,7 @@ def test_a_stopped_rebalance_completes_the_moves_that_have_begun(growing: Yard):
     growing.settle()
 
 
-def test_a_new_leader_goes_on_and_no_replica_is_lost_or_runs_twice(growing: Yard):
+def test_a_new_leader_goes_on_and_no_replica_is_lost_or_runs_twice(growing: CheckedYard):
     growing.ask(RebalanceRequest(dry_run=False))
     growing.until(lambda: shown(growing)["moved"] == 1)
     old = growing.leader()
@@ -128,7 +128,7 @@ def test_a_new_leader_goes_on_and_no_replica_is_lost_or_runs_twice(growing: Yard
 
 
 @pytest.mark.parametrize("loss", ["removed", "isolated"])
-def test_a_target_that_goes_ends_what_is_left(growing: Yard, loss: str):
+def test_a_target_that_goes_ends_what_is_left(growing: CheckedYard, loss: str):
     growing.ask(RebalanceRequest(dry_run=False))
     growing.until(lambda: shown(growing)["moved"] == 1)
     if loss == "removed":
@@ -144,7 +144,7 @@ def test_a_target_that_goes_ends_what_is_left(growing: Yard, loss: str):
     assert sum(growing.placed("web").values()) == 50
 
 
-def test_an_update_on_the_way_drops_the_moves_of_its_service(growing: Yard):
+def test_an_update_on_the_way_drops_the_moves_of_its_service(growing: CheckedYard):
     growing.ask(RebalanceRequest(dry_run=False))
     growing.until(lambda: shown(growing)["moving"] == 1)
     growing.ask(ChangeService(service="web", body={"image": "new", "update": {"parallelism": 10}}, is_patch=True))

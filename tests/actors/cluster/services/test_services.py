@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.errors import (
     Conflict,
@@ -32,15 +32,15 @@ from raftyard.actors.requests import (
 pytestmark = pytest.mark.slow
 
 
-def put(yard: Yard, name: str, version: int | None = None, **spec):
+def put(yard: CheckedYard, name: str, version: int | None = None, **spec):
     return yard.ask(ChangeService(service=name, body=spec, version=version))
 
 
-def patch(yard: Yard, name: str, version: int | None = None, **spec):
+def patch(yard: CheckedYard, name: str, version: int | None = None, **spec):
     return yard.ask(ChangeService(service=name, body=spec, version=version, is_patch=True))
 
 
-def test_a_service_tells_its_spec_its_version_and_what_became_of_it(yard: Yard):
+def test_a_service_tells_its_spec_its_version_and_what_became_of_it(yard: CheckedYard):
     made = put(yard, "web", image="nginx", replicas=7)
     assert made["is_new"] and made["log_index"] > 0
     yard.settle()
@@ -52,7 +52,7 @@ def test_a_service_tells_its_spec_its_version_and_what_became_of_it(yard: Yard):
     assert [(one["version"], one["spec"]) for one in earlier] == [(1, {"image": "nginx", "replicas": 7})]
 
 
-def test_each_version_says_how_old_it_is(yard: Yard):
+def test_each_version_says_how_old_it_is(yard: CheckedYard):
     put(yard, "web", image="nginx")
     yard.run(60)
     patch(yard, "web", image="nginx:2")
@@ -65,7 +65,7 @@ def test_each_version_says_how_old_it_is(yard: Yard):
     assert 80 <= shown["earlier"][0]["version_age_s"] <= 81
 
 
-def test_somebody_who_read_an_older_version_is_told_so(yard: Yard):
+def test_somebody_who_read_an_older_version_is_told_so(yard: CheckedYard):
     put(yard, "web", replicas=1)
     put(yard, "web", replicas=2)
     with pytest.raises(StaleVersion) as caught:
@@ -77,7 +77,7 @@ def test_somebody_who_read_an_older_version_is_told_so(yard: Yard):
         yard.ask(RemoveService(service="web", version=1))
 
 
-def test_patches_that_meet_each_other_all_count(yard: Yard):
+def test_patches_that_meet_each_other_all_count(yard: CheckedYard):
     put(yard, "web", replicas=1)
     for n in range(6):
         yard.later(ChangeService(service="web", body={"env": {f"V{n}": str(n)}}, is_patch=True))
@@ -86,7 +86,7 @@ def test_patches_that_meet_each_other_all_count(yard: Yard):
     assert (shown["spec"]["env"], shown["version"]) == ({f"V{n}": str(n) for n in range(6)}, 7)
 
 
-def test_mistakes_are_named_and_what_is_not_there_is_unknown(yard: Yard):
+def test_mistakes_are_named_and_what_is_not_there_is_unknown(yard: CheckedYard):
     with pytest.raises(InvalidRequest) as caught:
         put(yard, "web", replicsa=1)
     assert caught.value.path == "$.replicsa"
@@ -104,7 +104,7 @@ def test_mistakes_are_named_and_what_is_not_there_is_unknown(yard: Yard):
         yard.ask(UpdateNodeRequest(node="node_0", body={"availability": "gone"}))
 
 
-def test_lists_come_in_pages(yard: Yard):
+def test_lists_come_in_pages(yard: CheckedYard):
     for number in range(5):
         put(yard, f"s{number}", replicas=3)
     yard.settle()
@@ -117,7 +117,7 @@ def test_lists_come_in_pages(yard: Yard):
     assert [(task["slot"], task["state"]) for task in mine] == [(1, "RUNNING"), (2, "RUNNING"), (3, "RUNNING")]
 
 
-def test_a_pending_service_shows_the_reason_for_each_node(yard: Yard):
+def test_a_pending_service_shows_the_reason_for_each_node(yard: CheckedYard):
     yard.ask(UpdateNodeRequest(node="node_0", body={"labels": {"zone": "a"}}))
     put(yard, "web", replicas=2, placement={"constraints": ["node.labels.zone == b"]})
     yard.run(1.0)
@@ -129,7 +129,7 @@ def test_a_pending_service_shows_the_reason_for_each_node(yard: Yard):
     assert yard.placed("web") == {"node_0": 2}
 
 
-def test_a_node_brings_its_labels_and_resources_along(yard: Yard):
+def test_a_node_brings_its_labels_and_resources_along(yard: CheckedYard):
     put(yard, "train", replicas=2, reservations={"gpus": 1})
     for words in ({"resources": {"gpu": 2}}, {"labels": {"a zone": "a"}}):
         with pytest.raises(InvalidRequest):
@@ -141,7 +141,7 @@ def test_a_node_brings_its_labels_and_resources_along(yard: Yard):
         yard.ask(UpdateNodeRequest(node="big", body={"resources": {"gpus": 1}}))
 
 
-def test_tasks_and_nodes_tell_which_devices_are_held(yard: Yard):
+def test_tasks_and_nodes_tell_which_devices_are_held(yard: CheckedYard):
     put(yard, "train", replicas=3, reservations={"gpus": 1, "gpu_milli": 400, "gpu_models": ["A100"]})
     yard.run(1.0)
     assert yard.ask(DescribeService(service="train"))["waiting"]["summary"] == "no suitable node (no GPU on 5 nodes)"
@@ -161,7 +161,7 @@ def test_tasks_and_nodes_tell_which_devices_are_held(yard: Yard):
     assert caught.value.path == "$.resources.gpus"
 
 
-def test_devices_stay_with_their_tasks_whoever_leads(yard: Yard):
+def test_devices_stay_with_their_tasks_whoever_leads(yard: CheckedYard):
     yard.ask(UpdateNodeRequest(node="node_0", body={"resources": {"gpus": 2}}))
     put(yard, "train", replicas=4, reservations={"gpus": 1, "gpu_milli": 500})
     yard.settle()
@@ -172,7 +172,7 @@ def test_devices_stay_with_their_tasks_whoever_leads(yard: Yard):
     assert len(before) == 4 and after == before
 
 
-def test_profiles_and_affinities_go_through_the_log_and_say_how_nodes_compare(yard: Yard):
+def test_profiles_and_affinities_go_through_the_log_and_say_how_nodes_compare(yard: CheckedYard):
     for node in range(5):
         resources = {"cpu_milli": 4000, "memory_mib": 8192, "gpus": 2 * (node % 2)}
         yard.ask(UpdateNodeRequest(node=f"node_{node}", body={"resources": resources, "gpu_model": "T4"}))
@@ -194,7 +194,7 @@ def test_profiles_and_affinities_go_through_the_log_and_say_how_nodes_compare(ya
     assert len(digests) == 1, "every member holds the same devices"
 
 
-def test_a_global_service_follows_the_nodes(yard: Yard):
+def test_a_global_service_follows_the_nodes(yard: CheckedYard):
     put(yard, "logs", mode="global")
     yard.settle()
     assert len(yard.placed("logs")) == 5
@@ -205,7 +205,7 @@ def test_a_global_service_follows_the_nodes(yard: Yard):
     yard.until(lambda: len(yard.placed("logs")) == 5)
 
 
-def test_a_service_outlives_its_leader(yard: Yard):
+def test_a_service_outlives_its_leader(yard: CheckedYard):
     put(yard, "web", replicas=10, placement={"max_replicas_per_node": 3})
     yard.settle()
     yard.cut(*yard.around(yard.leader()))
@@ -217,14 +217,14 @@ def test_a_service_outlives_its_leader(yard: Yard):
     assert max(yard.placed("web").values()) == 3 and sum(yard.placed("web").values()) == 12
 
 
-def test_without_a_leader_nothing_is_promised(yard: Yard):
+def test_without_a_leader_nothing_is_promised(yard: CheckedYard):
     yard.cut(*[(a, b) for a in yard.names() for b in yard.names() if a != b])
     yard.until(lambda: yard.front().leader is None)
     with pytest.raises(NoLeader):
         yard.ask(DescribeServices())
 
 
-def test_the_clusters_clock_goes_on_from_leader_to_leader(yard: Yard):
+def test_the_clusters_clock_goes_on_from_leader_to_leader(yard: CheckedYard):
     put(yard, "web", replicas=1)
     yard.run(5.0)
     put(yard, "web", replicas=2)
@@ -243,11 +243,11 @@ def test_the_clusters_clock_goes_on_from_leader_to_leader(yard: Yard):
 # -- replicas that end by themselves
 
 
-def history(yard: Yard, name: str) -> list[tuple[int, str]]:
+def history(yard: CheckedYard, name: str) -> list[tuple[int, str]]:
     return [(past["slot"], past["state"]) for past in yard.ask(DescribeService(service=name))["history"]]
 
 
-def test_a_simulated_replica_takes_its_time_to_start_and_comes_to_its_end(yard: Yard):
+def test_a_simulated_replica_takes_its_time_to_start_and_comes_to_its_end(yard: CheckedYard):
     put(yard, "web", replicas=1, simulate={"start_s": 2, "run_s": 3, "exit_code": 1}, restart={"delay_s": 4})
     yard.run(1.0)
     assert [task["state"] for task in yard.ask(DescribeTasks(service="web"))["results"]] == ["STARTING"]
@@ -260,7 +260,7 @@ def test_a_simulated_replica_takes_its_time_to_start_and_comes_to_its_end(yard: 
     assert [task["state"] for task in yard.ask(DescribeTasks(service="web"))["results"]] == ["STARTING"]
 
 
-def test_a_replica_that_fails_to_start_is_given_up_whatever_leaders_come_and_go(yard: Yard):
+def test_a_replica_that_fails_to_start_is_given_up_whatever_leaders_come_and_go(yard: CheckedYard):
     policy = {"delay_s": 2, "max_attempts": 3}
     put(yard, "web", replicas=1, simulate={"start_s": 0.5, "fails_to_start": True}, restart=policy)
     for _ in range(4):
@@ -274,7 +274,7 @@ def test_a_replica_that_fails_to_start_is_given_up_whatever_leaders_come_and_go(
     assert history(yard, "web") == [(1, "FAILED")] * 4
 
 
-def test_a_job_is_completed_even_where_its_nodes_lose_messages(yard: Yard):
+def test_a_job_is_completed_even_where_its_nodes_lose_messages(yard: CheckedYard):
     for source in yard.names():
         for target in yard.names():
             if source != target:
@@ -286,7 +286,7 @@ def test_a_job_is_completed_even_where_its_nodes_lose_messages(yard: Yard):
     assert (shown["placed"], shown["pending"]) == (0, 0)
 
 
-def test_times_in_answers_go_on_while_nothing_happens(yard: Yard):
+def test_times_in_answers_go_on_while_nothing_happens(yard: CheckedYard):
     put(yard, "web", replicas=1, restart={"delay_s": 15}, simulate={"run_s": 1, "exit_code": 1})
     yard.until(lambda: yard.ask(DescribeService(service="web"))["history"])
     yard.run(5.0)
@@ -307,7 +307,7 @@ def test_times_in_answers_go_on_while_nothing_happens(yard: Yard):
         assert left_s(in_picture["reason"]) == pytest.approx(left_s(after["reason"]), abs=0.1)
 
 
-def test_the_deadline_of_a_drain_is_told_at_once_and_comes_nearer(yard: Yard):
+def test_the_deadline_of_a_drain_is_told_at_once_and_comes_nearer(yard: CheckedYard):
     put(yard, "web", replicas=50, simulate={"start_s": 30})
     yard.run(1.0)
     order = {"availability": "drain", "drain": {"max_parallel": 1, "deadline_s": 60}}
@@ -318,7 +318,7 @@ def test_the_deadline_of_a_drain_is_told_at_once_and_comes_nearer(yard: Yard):
     assert 39 <= later["deadline_in_s"] <= 40
 
 
-def test_services_cannot_be_made_to_wait_for_each_other(yard: Yard):
+def test_services_cannot_be_made_to_wait_for_each_other(yard: CheckedYard):
     put(yard, "a", replicas=1, depends_on={"b": "started"})
     put(yard, "b", replicas=1, depends_on={"c": "started"})
     for change in (
@@ -337,7 +337,7 @@ def test_services_cannot_be_made_to_wait_for_each_other(yard: Yard):
     assert sum(yard.placed("a").values()) == 1
 
 
-def test_the_resources_of_a_node_and_the_progress_of_its_drain_can_be_read(yard: Yard):
+def test_the_resources_of_a_node_and_the_progress_of_its_drain_can_be_read(yard: CheckedYard):
     put(yard, "web", replicas=50, reservations={"cpu_milli": 100}, simulate={"start_s": 30})
     yard.run(1.0)
     order = {
@@ -357,7 +357,7 @@ def test_the_resources_of_a_node_and_the_progress_of_its_drain_can_be_read(yard:
     assert shown["state"] and shown["labels"] == {"zone": "a"}
 
 
-def test_a_node_says_what_it_knows_itself_while_there_is_no_leader(yard: Yard):
+def test_a_node_says_what_it_knows_itself_while_there_is_no_leader(yard: CheckedYard):
     leader = yard.leader()
     others = [name for name in yard.names() if name != leader]
     yard.cut(*yard.around(others[0]), *yard.around(others[1]), *yard.around(others[2]))
@@ -366,7 +366,7 @@ def test_a_node_says_what_it_knows_itself_while_there_is_no_leader(yard: Yard):
     assert shown["id"] == others[3] and "taken" not in shown
 
 
-def test_changes_that_the_cluster_refuses_are_answered_with_a_hint(yard: Yard):
+def test_changes_that_the_cluster_refuses_are_answered_with_a_hint(yard: CheckedYard):
     put(yard, "web", replicas=10)
     yard.settle()
     to_earlier = "send as to_version one of the versions that the service has in earlier, or PUT the spec itself"
@@ -393,7 +393,7 @@ def test_changes_that_the_cluster_refuses_are_answered_with_a_hint(yard: Yard):
         assert caught.value.hint == hint
 
 
-def test_a_patch_to_another_mode_is_told_that_first_and_not_what_that_mode_would_mind(yard: Yard):
+def test_a_patch_to_another_mode_is_told_that_first_and_not_what_that_mode_would_mind(yard: CheckedYard):
     put(yard, "web", replicas=3)
     with pytest.raises(Conflict, match="(?m)web is replicated and cannot become global$") as caught:
         patch(yard, "web", mode="global")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.errors import Conflict, InvalidRequest, StaleVersion, UnknownStack
 from raftyard.actors.requests import (
@@ -28,12 +28,12 @@ SHOP = {
 }
 
 
-def deploy(yard: Yard, document=SHOP, version: int | None = None):
+def deploy(yard: CheckedYard, document=SHOP, version: int | None = None):
     return yard.ask(ChangeStack(stack="shop", body=document, version=version))
 
 
 @pytest.mark.slow
-def test_a_stack_is_deployed_as_a_whole_and_tells_what_it_ignored(yard: Yard):
+def test_a_stack_is_deployed_as_a_whole_and_tells_what_it_ignored(yard: CheckedYard):
     made = deploy(yard)
     assert [service["name"] for service in made["services"]] == ["shop_web", "shop_db"]
     assert [warning["path"] for warning in made["warnings"]] == ["$.services.web.cpu_shares"]
@@ -48,11 +48,11 @@ def test_a_stack_is_deployed_as_a_whole_and_tells_what_it_ignored(yard: Yard):
     assert yard.ask(DescribeService(service="shop_web"))["stack"] == "shop"
 
 
-def document_of(yard: Yard) -> str:
+def document_of(yard: CheckedYard) -> str:
     return yard.ask(DescribeStackDocument(stack="shop"))["document"]
 
 
-def test_a_compose_file_is_returned_as_it_was_sent(yard: Yard):
+def test_a_compose_file_is_returned_as_it_was_sent(yard: CheckedYard):
     text = "services:\n  db:\n    image: postgres:${TAG:?which one} # ours\n"
     sent = {"document": text, "variables": {"TAG": "17"}}
     deploy(yard, sent)
@@ -63,7 +63,7 @@ def test_a_compose_file_is_returned_as_it_was_sent(yard: Yard):
 
 
 @pytest.mark.slow
-def test_a_stack_without_a_compose_file_gets_one_that_changes_nothing(yard: Yard):
+def test_a_stack_without_a_compose_file_gets_one_that_changes_nothing(yard: CheckedYard):
     secret = {"secrets": {"key": {"content": "geheim"}}}
     services = {name: one | {"secrets": ["key"]} for name, one in SHOP["services"].items()}
     version = deploy(yard, {"services": services} | secret)["version"]
@@ -79,7 +79,7 @@ def test_a_stack_without_a_compose_file_gets_one_that_changes_nothing(yard: Yard
 
 
 @pytest.mark.slow
-def test_a_compose_file_is_forgotten_with_the_last_service_of_its_stack(yard: Yard):
+def test_a_compose_file_is_forgotten_with_the_last_service_of_its_stack(yard: CheckedYard):
     deploy(yard, "services:\n  db:\n    image: postgres:17\n  web:\n    image: shop\n")
     yard.ask(RemoveService(service="shop_db"))
     assert yard.state().document_of("shop")[0]
@@ -88,7 +88,7 @@ def test_a_compose_file_is_forgotten_with_the_last_service_of_its_stack(yard: Ya
 
 
 @pytest.mark.slow
-def test_a_compose_file_is_changed_without_its_credentials(yard: Yard):
+def test_a_compose_file_is_changed_without_its_credentials(yard: CheckedYard):
     text = "services:\n  db:\n    image: postgres:17\n    environment:\n      POSTGRES_PASSWORD: geheim # or gehe1m\n"
     deploy(yard, text)
 
@@ -104,7 +104,7 @@ def test_a_compose_file_is_changed_without_its_credentials(yard: Yard):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["DB_PASSWORD", "LOGIN"])
-def test_variables_with_credentials_are_hidden_and_keep_their_values(yard: Yard, name: str):
+def test_variables_with_credentials_are_hidden_and_keep_their_values(yard: CheckedYard, name: str):
     text = f"services:\n  db:\n    image: postgres:17\n    environment:\n      PASSWORD: ${{{name}}}\n"
     deploy(yard, {"document": text, "variables": {name: "geheim"}})
 
@@ -116,7 +116,7 @@ def test_variables_with_credentials_are_hidden_and_keep_their_values(yard: Yard,
     assert yard.state().service("shop_db").spec.env == {"PASSWORD": "geheim"}
 
 
-def test_a_variable_without_a_value_is_named(yard: Yard):
+def test_a_variable_without_a_value_is_named(yard: CheckedYard):
     text = "services:\n  db:\n    image: postgres:$TAG\n"
     with pytest.raises(InvalidRequest, match="line 3: TAG has no value"):
         deploy(yard, text)
@@ -126,7 +126,7 @@ def test_a_variable_without_a_value_is_named(yard: Yard):
 
 @pytest.mark.slow
 def test_managers_are_the_nodes_that_vote_and_workers_the_others():
-    with Yard(seed=3, nodes=7) as yard:
+    with CheckedYard(seed=3, nodes=7) as yard:
         roles = ("manager", "worker")
         document = {
             "services": {
@@ -146,7 +146,7 @@ def test_managers_are_the_nodes_that_vote_and_workers_the_others():
 
 
 @pytest.mark.slow
-def test_a_service_that_left_the_document_is_removed_with_the_same_entry(yard: Yard):
+def test_a_service_that_left_the_document_is_removed_with_the_same_entry(yard: CheckedYard):
     first = deploy(yard)
     made = deploy(yard, {"services": {"web": {"image": "shop:1", "deploy": {"replicas": 4}}}}, first["version"])
     assert [service["name"] for service in made["services"]] == ["shop_web"]
@@ -155,7 +155,7 @@ def test_a_service_that_left_the_document_is_removed_with_the_same_entry(yard: Y
 
 
 @pytest.mark.slow
-def test_a_stack_that_is_refused_changes_nothing(yard: Yard):
+def test_a_stack_that_is_refused_changes_nothing(yard: CheckedYard):
     yard.ask(ChangeService(service="shop_db", body={"replicas": 1}))
     with pytest.raises(Conflict, match="a separate service"):
         deploy(yard)
@@ -163,7 +163,7 @@ def test_a_stack_that_is_refused_changes_nothing(yard: Yard):
         yard.ask(DescribeStack(stack="shop"))
 
 
-def test_a_circle_through_a_service_that_is_there_is_refused(yard: Yard):
+def test_a_circle_through_a_service_that_is_there_is_refused(yard: CheckedYard):
     yard.ask(ChangeService(service="db", body={"depends_on": {"shop_web": "started"}}))
     document = {"services": {"web": {"image": "x", "x-raftyard": {"depends_on": {"db": "started"}}}}}
     with pytest.raises(InvalidRequest, match="shop_web waits for db, db waits for shop_web") as refused:
@@ -174,7 +174,7 @@ def test_a_circle_through_a_service_that_is_there_is_refused(yard: Yard):
     assert refused.value.path == "$.stack"
 
 
-def test_a_schedule_that_is_none_is_refused_with_its_path_before_anything_is_deployed(yard: Yard):
+def test_a_schedule_that_is_none_is_refused_with_its_path_before_anything_is_deployed(yard: CheckedYard):
     document = {"services": {"job": {"image": "x", "x-raftyard": {"mode": "cron", "schedule": "61 * * * *"}}}}
     with pytest.raises(InvalidRequest) as refused:
         deploy(yard, document)
@@ -185,7 +185,7 @@ def test_a_schedule_that_is_none_is_refused_with_its_path_before_anything_is_dep
 
 
 @pytest.mark.slow
-def test_a_stack_is_removed_with_its_services(yard: Yard):
+def test_a_stack_is_removed_with_its_services(yard: CheckedYard):
     deploy(yard)
     assert yard.ask(RemoveStack(stack="shop"))["status"] == "ok"
     with pytest.raises(UnknownStack):
@@ -193,7 +193,7 @@ def test_a_stack_is_removed_with_its_services(yard: Yard):
     assert yard.ask(DescribeStacks())["results"] == []
 
 
-def test_a_mistake_in_a_compose_document_is_reported_with_its_path(yard: Yard):
+def test_a_mistake_in_a_compose_document_is_reported_with_its_path(yard: CheckedYard):
     with pytest.raises(InvalidRequest) as caught:
         deploy(yard, {"services": {"web": {"deploy": {"replica": 3}}}})
     assert caught.value.path == "$.services.web.deploy.replica"
@@ -206,7 +206,7 @@ def test_a_mistake_in_a_compose_document_is_reported_with_its_path(yard: Yard):
 @pytest.mark.parametrize("clock", ["virtual", "live"])
 def test_a_stack_is_planned_before_it_is_deployed_on_either_clock(clock):
     system = Virtual(seed=2, raise_crashes=True, codec_check=True) if clock == "virtual" else Live(seed=2)
-    with Yard(system, checked=clock == "virtual") as yard:
+    with CheckedYard(system, checked=clock == "virtual") as yard:
         yard.begin()
         planned = yard.ask(DescribePlan(body={"stack": {"name": "shop", "document": SHOP}}))
         assert (planned["version"], planned["summary"]["starts"]) == (0, 5)

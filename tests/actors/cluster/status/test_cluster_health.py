@@ -3,11 +3,11 @@
 from typing import Any
 
 import pytest
+from checked_yard import CheckedYard
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
 from failing_hosts import FailingHosts
 from msgspec.structs import replace
-from yard import Yard
 
 from raftyard.actors.messages import ORCHESTRATOR
 from raftyard.actors.requests import (
@@ -91,7 +91,7 @@ def test_a_failed_update_is_reported_although_the_previous_version_runs() -> Non
 
 
 def test_replicas_that_wait_for_a_label_name_it() -> None:
-    with Yard(nodes=3) as yard:
+    with CheckedYard(nodes=3) as yard:
         yard.run(2)
         constraint = {"constraints": ["node.labels.disk == SSD"]}
         yard.ask(ChangeService(service="db", body={"replicas": 1, "placement": constraint}))
@@ -104,7 +104,7 @@ def test_replicas_that_wait_for_a_label_name_it() -> None:
 
 @pytest.mark.slow
 def test_problems_of_another_cluster_are_one_sentence() -> None:
-    with Yard(nodes=3) as yard:
+    with CheckedYard(nodes=3) as yard:
         yard.run(2)
         yard.system.ask(ORCHESTRATOR, CreateClusterRequest(cluster="big", nodes=(AddNodeRequest(),)), timeout_s=10)
         yard.run(2)
@@ -132,7 +132,7 @@ def test_every_host_gives_the_same_answer(host: str) -> None:
 
 @pytest.mark.slow
 def test_without_a_leader_the_answer_says_so() -> None:
-    with Yard(nodes=3) as yard:
+    with CheckedYard(nodes=3) as yard:
         yard.run(2)
         yard.ask(SetConnections(matrix={"*": {"*": 0}}))
         yard.run(5)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.frontdoor import Home
 from raftyard.actors.messages import EventReport, ResendEvents, cluster_actor
@@ -22,27 +22,27 @@ SNAPSHOT_EACH = RaftConfig(snapshot_entries=1, keep_entries=0)
 
 
 @pytest.fixture(params=[RaftConfig(), SNAPSHOT_EACH], ids=["log", "snapshots"])
-def yard(request: pytest.FixtureRequest) -> Iterator[Yard]:
-    with Yard(raft=request.param) as yard:
+def yard(request: pytest.FixtureRequest) -> Iterator[CheckedYard]:
+    with CheckedYard(raft=request.param) as yard:
         yard.leader()
         yield yard
 
 
-def executed(yard: Yard) -> list[str]:
+def executed(yard: CheckedYard) -> list[str]:
     return [event.data["call"] for event in yard.events("call-executed")]
 
 
-def mute(yard: Yard, node: str) -> None:
+def mute(yard: CheckedYard, node: str) -> None:
     """From now on nothing that this node tells the front door of events arrives."""
     actor = yard.node(node)
     actor._events._report = lambda *_args, **_kwargs: None
 
 
-def submit(yard: Yard, **replicas: int) -> str:
+def submit(yard: CheckedYard, **replicas: int) -> str:
     return str(yard.submit(**replicas)["service_id"])
 
 
-def test_a_leader_that_is_lost_before_it_could_tell_leaves_it_to_the_next(yard: Yard):
+def test_a_leader_that_is_lost_before_it_could_tell_leaves_it_to_the_next(yard: CheckedYard):
     calls = [submit(yard, web=3)]
     yard.run(1.0)
     mute(yard, yard.leader())
@@ -54,7 +54,7 @@ def test_a_leader_that_is_lost_before_it_could_tell_leaves_it_to_the_next(yard: 
     assert executed(yard) == calls
 
 
-def test_a_leader_that_knows_what_happened_by_a_snapshot_alone_tells_it(yard: Yard):
+def test_a_leader_that_knows_what_happened_by_a_snapshot_alone_tells_it(yard: CheckedYard):
     """The next leader never applied the entry: all it has of it is in the snapshot that it was sent."""
     yard.run(1.0)
     old = yard.leader()
@@ -75,7 +75,7 @@ def test_a_leader_that_knows_what_happened_by_a_snapshot_alone_tells_it(yard: Ya
     assert executed(yard) == [call]
 
 
-def test_a_gap_is_asked_about_once_however_much_follows_it(yard: Yard):
+def test_a_gap_is_asked_about_once_however_much_follows_it(yard: CheckedYard):
     """Each question is answered with all that was told since: thousands of them would keep everybody busy for good."""
     yard.run(1.0)
     leader, front = yard.node(yard.leader()), yard.front()
@@ -93,7 +93,7 @@ def test_a_gap_is_asked_about_once_however_much_follows_it(yard: Yard):
     assert asked == [ResendEvents(after=after - 1)] * 2, "and once more when there was no answer for a second"
 
 
-def test_a_front_door_that_is_lost_with_news_in_its_mailbox_hears_it_again(yard: Yard):
+def test_a_front_door_that_is_lost_with_news_in_its_mailbox_hears_it_again(yard: CheckedYard):
     calls = [submit(yard, web=3)]
     front, handlers = yard.front(), yard.front()._handlers
     handlers[EventReport] = lambda _: None  # what comes in from here on is lost with the actor
@@ -104,7 +104,7 @@ def test_a_front_door_that_is_lost_with_news_in_its_mailbox_hears_it_again(yard:
     assert yard.front() is not front and executed(yard) == calls
 
 
-def test_news_that_did_not_arrive_are_told_again_before_the_next(yard: Yard):
+def test_news_that_did_not_arrive_are_told_again_before_the_next(yard: CheckedYard):
     calls = [submit(yard, web=3)]
     handlers = yard.front()._handlers
     taken, handlers[EventReport] = handlers[EventReport], lambda _: None
@@ -118,7 +118,7 @@ def test_news_that_did_not_arrive_are_told_again_before_the_next(yard: Yard):
 
 def test_news_that_nobody_has_any_more_are_owned_to_be_lost(monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(unreported_events, "LIMIT", 6)
-    with Yard() as yard:
+    with CheckedYard() as yard:
         yard.settle()
         handlers = yard.front()._handlers
         taken, handlers[EventReport] = handlers[EventReport], lambda _: None
@@ -133,7 +133,7 @@ def test_news_that_nobody_has_any_more_are_owned_to_be_lost(monkeypatch: pytest.
         assert executed(yard)[-1] == last
 
 
-def test_reported_events_leave_the_state_without_log_entries_of_their_own(yard: Yard):
+def test_reported_events_leave_the_state_without_log_entries_of_their_own(yard: CheckedYard):
     for round in range(20):
         submit(yard, web=round % 5)
     yard.settle()
@@ -149,7 +149,7 @@ def test_reported_events_leave_the_state_without_log_entries_of_their_own(yard: 
 def test_after_a_stop_nothing_is_told_again_and_after_a_crash_nothing_is_left_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_crash: bool
 ):
-    with Yard(Virtual(seed=1, raise_crashes=True), data=DataFolder(tmp_path)) as yard:
+    with CheckedYard(Virtual(seed=1, raise_crashes=True), data=DataFolder(tmp_path)) as yard:
         yard.leader()
         first = [submit(yard, web=3), submit(yard, db=3)]
         yard.settle()
@@ -158,7 +158,7 @@ def test_after_a_stop_nothing_is_told_again_and_after_a_crash_nothing_is_left_ou
             monkeypatch.setattr(Home, "close", lambda _: None)
         mute(yard, yard.leader())
         last = submit(yard, cache=1)
-    with Yard(Virtual(seed=2, raise_crashes=True), data=DataFolder(tmp_path)) as yard:
+    with CheckedYard(Virtual(seed=2, raise_crashes=True), data=DataFolder(tmp_path)) as yard:
         yard.settle()
         told = executed(yard)
         assert told[-1] == last and len(set(told)) == len(told)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 import pytest
+from checked_yard import CheckedYard
 from cluster_hosts import ClusterHosts
-from yard import Yard
 
 from raftyard.actors.messages import Author
 from raftyard.actors.parsing.specs import read_spec
@@ -72,7 +72,7 @@ def test_a_change_that_arrives_while_the_server_starts_is_recorded_with_its_auth
 
 @pytest.mark.slow
 def test_a_problem_begins_and_ends_once_although_the_leader_changes():
-    with Yard(nodes=3, keeps_history=True) as yard:
+    with CheckedYard(nodes=3, keeps_history=True) as yard:
 
         def problems(**selection):
             request = DescribeHistory(service="web", kinds=("problem-began", "problem-ended"), **selection)
@@ -97,7 +97,7 @@ def test_a_problem_begins_and_ends_once_although_the_leader_changes():
 
 @pytest.mark.slow
 def test_the_history_can_be_read_without_a_leader_and_records_the_outage():
-    with Yard(nodes=3, keeps_history=True) as yard:
+    with CheckedYard(nodes=3, keeps_history=True) as yard:
         yard.settle()
         yard.ask(deploy("web"))
         yard.cut(*yard.around("node_0"), *yard.around("node_1"))

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from checked_yard import CheckedYard
 from protected_volumes import Protected
 from shop_hosts import DAY_S, ShopHosts, shop
-from yard import Yard
 
 from raftyard.actors.leader.volumes import backups
 from raftyard.actors.requests import (
@@ -100,7 +100,7 @@ def test_a_service_without_data_only_stops_if_there_is_no_room_elsewhere() -> No
 
 
 def test_the_nodes_of_a_single_process_are_one_machine() -> None:
-    with Yard(nodes=3) as yard:
+    with CheckedYard(nodes=3) as yard:
         yard.begin()
         [machine] = yard.ask(DescribeMachines())["results"]
 

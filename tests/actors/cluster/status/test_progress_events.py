@@ -5,18 +5,18 @@ from __future__ import annotations
 from itertools import pairwise
 
 import pytest
-from yard import Yard
+from checked_yard import CheckedYard
 
 from raftyard.actors.messages import LINK_FAULTS, LinkPolicy
 from raftyard.actors.requests import SetLinkPolicyRequest
 
 
-def data(yard: Yard, kind: str) -> list[dict]:
+def data(yard: CheckedYard, kind: str) -> list[dict]:
     return [event.data for event in yard.events(kind)]
 
 
 def test_an_election_is_told_vote_by_vote():
-    with Yard() as yard:
+    with CheckedYard() as yard:
         yard.begin()
 
         (elected,) = yard.events("leader-elected")
@@ -32,7 +32,7 @@ def test_an_election_is_told_vote_by_vote():
 
 @pytest.mark.slow
 def test_commits_are_told_once_a_second_however_many_there_are():
-    with Yard() as yard:
+    with CheckedYard() as yard:
         yard.begin()
         yard.run(3)
         before = len(yard.events("committed"))
@@ -51,7 +51,7 @@ def test_commits_are_told_once_a_second_however_many_there_are():
 
 @pytest.mark.slow
 def test_an_idle_cluster_tells_no_commits():
-    with Yard() as yard:
+    with CheckedYard() as yard:
         yard.begin()
         yard.run(3)
         before = yard.system.events.last_seq
@@ -63,7 +63,7 @@ def test_an_idle_cluster_tells_no_commits():
 
 @pytest.mark.slow
 def test_entries_that_a_new_leader_replaced_are_told():
-    with Yard() as yard:
+    with CheckedYard() as yard:
         yard.begin()
         old = yard.leader()
         agreed = yard.node(old).raft.last_index
@@ -81,7 +81,7 @@ def test_entries_that_a_new_leader_replaced_are_told():
 
 
 def test_faults_of_a_link_are_told_when_they_change():
-    with Yard() as yard:
+    with CheckedYard() as yard:
         yard.begin()
         for loss in (0.5, 0.5, 0.0):
             policy = LinkPolicy(delay_s=0.02, loss=loss)
@@ -97,7 +97,7 @@ def test_faults_of_a_link_are_told_when_they_change():
 
 @pytest.mark.slow
 def test_services_that_begin_and_cease_to_wait_are_told_once_each_whoever_leads():
-    with Yard(capacity=1) as yard:
+    with CheckedYard(capacity=1) as yard:
         yard.begin()
         yard.submit(web=7, api=1)
         yard.run(3)
@@ -118,7 +118,7 @@ def test_services_that_begin_and_cease_to_wait_are_told_once_each_whoever_leads(
 
 
 def test_a_node_that_joins_says_whether_it_votes():
-    with Yard(nodes=7) as yard:
+    with CheckedYard(nodes=7) as yard:
         yard.begin()
 
         votes = {one["name"]: one["votes"] for one in data(yard, "node-added")}

@@ -37,7 +37,7 @@ from raftyard.actors.system.events import Event
 EXECUTED = ("executed", "failed")
 
 
-class Yard:
+class CheckedYard:
     """A started orchestrator. Names of nodes throughout (`node_0`); use it as a context manager."""
 
     def __init__(self, system: System | None = None, *, seed: int = 1, checked: bool = True, **settings: Any) -> None:
@@ -47,7 +47,7 @@ class Yard:
             settings.setdefault("observe", self.promises.observe)
         self.settings = OrchestratorSettings(**{"port": 8000, **settings})
 
-    def __enter__(self) -> Yard:
+    def __enter__(self) -> CheckedYard:
         self.system.__enter__()
         start_orchestrator(self.system, self.settings)
         self.ask(ListClusters(), ORCHESTRATOR)  # its clusters are started before it answers
