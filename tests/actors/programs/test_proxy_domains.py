@@ -12,6 +12,8 @@ from replica import WITHIN_S, Replica, published, received
 
 from raftyard.actors.programs.proxy.agreed import DOMAIN_SOURCE, SOURCES
 
+pytestmark = pytest.mark.slow  # Each test starts a proxy.
+
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 
 

@@ -269,6 +269,7 @@ Content-Type: application/problem+json
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("header", "advice"),
     [
