@@ -1,5 +1,5 @@
 /* global SwaggerUIBundle */
-const {mode} = document.documentElement.dataset, isFull = mode === 'full' || (mode === 'secure' && isSecureContext);
+const { mode } = document.documentElement.dataset, isFull = mode === 'full' || (mode === 'secure' && isSecureContext);
 SwaggerUIBundle({
   url: 'openapi.json',
   dom_id: '#docs',

@@ -1,22 +1,22 @@
 // What a user can do, as plain requests: the same value is sent, and shown as a curl command.
 
-import {link} from './model.js';
-import {ask, server, token} from './rest.js';
+import { link } from './model.js';
+import { ask, server, token } from './rest.js';
 
 /** `says` is shown when it is done; `step` does the same in a scenario. */
-const json = (method, path, body, says, step) => ({method, path, body, says, step});
+const json = (method, path, body, says, step) => ({ method, path, body, says, step });
 
 /** An action for which the right to deploy a stack is enough: `owner` names it, or one of its services. */
-const own = (owner, action) => ({...action, ...owner});
+const own = (owner, action) => ({ ...action, ...owner });
 
 /** An action that replaces replicas: `succeeded` is shown once the server says so. */
-const followed = (succeeded, action) => ({...action, succeeded});
+const followed = (succeeded, action) => ({ ...action, succeeded });
 
 /** All actions on one cluster. */
-export const actionsOn = cluster => {
-  const at = path => `/clusters/${cluster}${path}`;
-  const service = name => at(`/services/${encodeURIComponent(name)}`);
-  const volume = name => at(`/volumes/${encodeURIComponent(name)}`);
+export const actionsOn = (cluster) => {
+  const at = (path) => `/clusters/${cluster}${path}`;
+  const service = (name) => at(`/services/${encodeURIComponent(name)}`);
+  const volume = (name) => at(`/volumes/${encodeURIComponent(name)}`);
   const links = (pairs, connected, says, step) => {
     const body = {};
     for (const [from, to] of pairs) (body[from] ??= {})[to] = connected;
@@ -24,64 +24,169 @@ export const actionsOn = cluster => {
   };
   return {
     deploy(name, image, replicas) {
-      const spec = image ? {image, replicas} : {replicas};
-      return json('PUT', `${service(name)}?version=0`, spec, `${name} deployed`, {update: {[name]: spec}});
+      const spec = image ? { image, replicas } : { replicas };
+      return json('PUT', `${service(name)}?version=0`, spec, `${name} deployed`, { update: { [name]: spec } });
     },
-    scale: (name, replicas) => json('PATCH', service(name), {replicas}, `${name} scaled to ${replicas}`, {scale: {[name]: replicas}}),
-    remove: name => own({service: name}, json('DELETE', service(name), undefined, `${name} removed`, {delete: name})),
-    change: (name, patch) => followed(`${name} was updated`, json('PATCH', service(name), patch, `${name} is being updated`, {update: {[name]: patch}})),
-    pull: name => followed(`${name} has the newest image`, json('PATCH', `${service(name)}?pull=true`, {}, `Checking for a newer image of ${name}`)),
-    restartReplica: (name, slot) => followed(`${name}.${slot} was restarted`, own({service: name}, json('POST', `${service(name)}/restart`, {slot}, `${name}.${slot} is being restarted`))),
-    restart: name => followed(`${name} was restarted`, own({service: name}, json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`))),
-    stop: name => own({service: name}, json('POST', `${service(name)}/stop`, undefined, `${name} is being stopped`)),
-    start: name => own({service: name}, json('POST', `${service(name)}/start`, undefined, `${name} is being started`)),
-    runNow: name => own({service: name}, json('POST', `${service(name)}/run`, undefined, `A run of ${name} has started`)),
-    rollBack: (name, version, body) => followed(`${name} was rolled back`, json('POST', `${service(name)}/rollback?version=${version}`, body, `${name} is being rolled back`)),
-    upgradeDatabase: (name, image) => json('POST', `${service(name)}/upgrade`, {image}, `${name} is being upgraded to ${image}`),
-    switchover: (name, node, host) => json('POST', `${service(name)}/switchover`, {node}, `The primary of ${name} is moving to ${host}`),
-    rebuildStandby: (name, node, host) => json('POST', `${service(name)}/rebuild`, {node}, `The standby of ${name} on ${host} is being rebuilt`),
-    pause: name => own({service: name}, json('POST', `${service(name)}/pause`, undefined, `The update of ${name} is paused`)),
-    resume: name => own({service: name}, json('POST', `${service(name)}/resume`, undefined, `The update of ${name} continues`)),
-    deployStack: (name, sent, version) => own({stack: name}, json('PUT', at(`/stacks/${encodeURIComponent(name)}?version=${version}`), sent, `Stack ${name} deployed`)),
-    rollBackStack: (name, version, body) => followed(`Stack ${name} rolled back`, own({stack: name}, json('POST', at(`/stacks/${encodeURIComponent(name)}/rollback?version=${version}`), body, `Stack ${name} is being rolled back`))),
-    removeStack: name => own({stack: name}, json('DELETE', at(`/stacks/${encodeURIComponent(name)}`), undefined, `Stack ${name} removed`)),
-    labels: (node, host, labels, label) => json('PATCH', at(`/nodes/${node}`), {labels}, `${host} has the label ${label}`, {label: {[node]: labels}}),
-    useVolume: (name, node, host, acceptsLoss) => json('POST', volume(name), {node, ...(acceptsLoss && {accept_loss: true})}, `${name} continues with the data on ${host}`),
-    backUp: name => json('POST', `${volume(name)}/backups`, undefined, `${name} is being backed up`),
-    restoreVolume: (name, snapshot, node, acceptsLoss) => json('POST', `${volume(name)}/restore`, {snapshot, node, ...(acceptsLoss && {accept_loss: true})}, `${name} is being restored`),
-    cancelJob: (name, job) => json('DELETE', `${volume(name)}/job`, undefined, `The ${job} of ${name} is being cancelled`),
-    moveVolume: (name, node, host) => json('POST', `${volume(name)}/move`, {node}, `${name} is being moved to ${host}`),
-    cancelMove: name => json('DELETE', `${volume(name)}/move`, undefined, `${name} stays where it is`),
-    drainHost: (node, host, movesVolumes) => json('PATCH', at(`/nodes/${node}`), {availability: 'drain', ...(movesVolumes && {drain: {move_volumes: true}})}, `${host} is being drained`,
-      {drain: movesVolumes ? {of: node, move_volumes: true} : node}),
-    activateHost: (node, host) => json('PATCH', at(`/nodes/${node}`), {availability: 'active'}, `${host} accepts replicas again`, {activate: node}),
-    availability: (node, to) => json('PATCH', at(`/nodes/${node}`), {availability: to}, to === 'drain' ? `${node} is being drained` : `${node} accepts replicas again`, {[to === 'drain' ? 'drain' : 'activate']: node}),
-    lead: node => json('POST', at('/transfer'), {target: node}, `${node} leads`, {transfer: node}),
+    scale: (name, replicas) =>
+      json('PATCH', service(name), { replicas }, `${name} scaled to ${replicas}`, { scale: { [name]: replicas } }),
+    remove: (name) =>
+      own({ service: name }, json('DELETE', service(name), undefined, `${name} removed`, { delete: name })),
+    change: (name, patch) =>
+      followed(
+        `${name} was updated`,
+        json('PATCH', service(name), patch, `${name} is being updated`, { update: { [name]: patch } }),
+      ),
+    pull: (name) =>
+      followed(
+        `${name} has the newest image`,
+        json('PATCH', `${service(name)}?pull=true`, {}, `Checking for a newer image of ${name}`),
+      ),
+    restartReplica: (name, slot) =>
+      followed(
+        `${name}.${slot} was restarted`,
+        own(
+          { service: name },
+          json('POST', `${service(name)}/restart`, { slot }, `${name}.${slot} is being restarted`),
+        ),
+      ),
+    restart: (name) =>
+      followed(
+        `${name} was restarted`,
+        own({ service: name }, json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`)),
+      ),
+    stop: (name) =>
+      own({ service: name }, json('POST', `${service(name)}/stop`, undefined, `${name} is being stopped`)),
+    start: (name) =>
+      own({ service: name }, json('POST', `${service(name)}/start`, undefined, `${name} is being started`)),
+    runNow: (name) =>
+      own({ service: name }, json('POST', `${service(name)}/run`, undefined, `A run of ${name} has started`)),
+    rollBack: (name, version, body) =>
+      followed(
+        `${name} was rolled back`,
+        json('POST', `${service(name)}/rollback?version=${version}`, body, `${name} is being rolled back`),
+      ),
+    upgradeDatabase: (name, image) =>
+      json('POST', `${service(name)}/upgrade`, { image }, `${name} is being upgraded to ${image}`),
+    switchover: (name, node, host) =>
+      json('POST', `${service(name)}/switchover`, { node }, `The primary of ${name} is moving to ${host}`),
+    rebuildStandby: (name, node, host) =>
+      json('POST', `${service(name)}/rebuild`, { node }, `The standby of ${name} on ${host} is being rebuilt`),
+    pause: (name) =>
+      own({ service: name }, json('POST', `${service(name)}/pause`, undefined, `The update of ${name} is paused`)),
+    resume: (name) =>
+      own({ service: name }, json('POST', `${service(name)}/resume`, undefined, `The update of ${name} continues`)),
+    deployStack: (name, sent, version) =>
+      own(
+        { stack: name },
+        json('PUT', at(`/stacks/${encodeURIComponent(name)}?version=${version}`), sent, `Stack ${name} deployed`),
+      ),
+    rollBackStack: (name, version, body) =>
+      followed(
+        `Stack ${name} rolled back`,
+        own(
+          { stack: name },
+          json(
+            'POST',
+            at(`/stacks/${encodeURIComponent(name)}/rollback?version=${version}`),
+            body,
+            `Stack ${name} is being rolled back`,
+          ),
+        ),
+      ),
+    removeStack: (name) =>
+      own(
+        { stack: name },
+        json('DELETE', at(`/stacks/${encodeURIComponent(name)}`), undefined, `Stack ${name} removed`),
+      ),
+    labels: (node, host, labels, label) =>
+      json('PATCH', at(`/nodes/${node}`), { labels }, `${host} has the label ${label}`, { label: { [node]: labels } }),
+    useVolume: (name, node, host, acceptsLoss) =>
+      json(
+        'POST',
+        volume(name),
+        { node, ...(acceptsLoss && { accept_loss: true }) },
+        `${name} continues with the data on ${host}`,
+      ),
+    backUp: (name) => json('POST', `${volume(name)}/backups`, undefined, `${name} is being backed up`),
+    restoreVolume: (name, snapshot, node, acceptsLoss) =>
+      json(
+        'POST',
+        `${volume(name)}/restore`,
+        { snapshot, node, ...(acceptsLoss && { accept_loss: true }) },
+        `${name} is being restored`,
+      ),
+    cancelJob: (name, job) =>
+      json('DELETE', `${volume(name)}/job`, undefined, `The ${job} of ${name} is being cancelled`),
+    moveVolume: (name, node, host) =>
+      json('POST', `${volume(name)}/move`, { node }, `${name} is being moved to ${host}`),
+    cancelMove: (name) => json('DELETE', `${volume(name)}/move`, undefined, `${name} stays where it is`),
+    drainHost: (node, host, movesVolumes) =>
+      json(
+        'PATCH',
+        at(`/nodes/${node}`),
+        { availability: 'drain', ...(movesVolumes && { drain: { move_volumes: true } }) },
+        `${host} is being drained`,
+        { drain: movesVolumes ? { of: node, move_volumes: true } : node },
+      ),
+    activateHost: (node, host) =>
+      json('PATCH', at(`/nodes/${node}`), { availability: 'active' }, `${host} accepts replicas again`, {
+        activate: node,
+      }),
+    availability: (node, to) =>
+      json(
+        'PATCH',
+        at(`/nodes/${node}`),
+        { availability: to },
+        to === 'drain' ? `${node} is being drained` : `${node} accepts replicas again`,
+        { [to === 'drain' ? 'drain' : 'activate']: node },
+      ),
+    lead: (node) => json('POST', at('/transfer'), { target: node }, `${node} leads`, { transfer: node }),
     toggle(model, a, b) {
       const isCut = model.cuts.has(link(a, b)) || model.cuts.has(link(b, a));
-      return links([[a, b], [b, a]], isCut ? 1 : 0, `${a} ↔ ${b} ${isCut ? 'restored' : 'cut'}`, {[isCut ? 'restore' : 'cut']: `${a}-${b}`});
+      return links([[a, b], [b, a]], isCut ? 1 : 0, `${a} ↔ ${b} ${isCut ? 'restored' : 'cut'}`, {
+        [isCut ? 'restore' : 'cut']: `${a}-${b}`,
+      });
     },
-    isolate: node => links([[node, '*'], ['*', node]], 0, `${node} isolated`, {isolate: node}),
-    reconnect: node => links([[node, '*'], ['*', node]], 1, `${node} reconnected`, {reconnect: node}),
-    restore: () => links([['*', '*']], 1, 'all links restored', {heal: 'all'}),
+    isolate: (node) => links([[node, '*'], ['*', node]], 0, `${node} isolated`, { isolate: node }),
+    reconnect: (node) => links([[node, '*'], ['*', node]], 1, `${node} reconnected`, { reconnect: node }),
+    restore: () => links([['*', '*']], 1, 'all links restored', { heal: 'all' }),
   };
 };
 
 /** Whether an action cuts links. */
-export const isFault = ({path, body}) => path.endsWith('/connections') && Object.values(body).some(row => Object.values(row).includes(0));
+export const isFault = ({ path, body }) =>
+  path.endsWith('/connections') && Object.values(body).some((row) => Object.values(row).includes(0));
 
 /** Simulated time, of servers that have it. */
-export const setTime = order => json('PATCH', '/clock', order, 'speed' in order ? (order.speed ? `time passes at ${order.speed}×` : 'time is paused') : order.step ? 'went to the next event' : 'went back in time; later events were discarded');
+export const setTime = (order) =>
+  json(
+    'PATCH',
+    '/clock',
+    order,
+    'speed' in order
+      ? (order.speed ? `time passes at ${order.speed}×` : 'time is paused')
+      : order.step
+      ? 'went to the next event'
+      : 'went back in time; later events were discarded',
+  );
 
-const quote = text => `'${text.replaceAll("'", "'\\''")}'`;
+const quote = (text) => `'${text.replaceAll("'", "'\\''")}'`;
 
 /** A Compose file is too long for a command, which names it instead, and takes its variables from the environment. */
-export function curl({method, path, body}) {
+export function curl({ method, path, body }) {
   const variables = Object.keys(body?.variables ?? {}), isFile = body?.document != null;
   const type = isFile && !variables.length ? 'application/yaml' : 'application/json';
-  const read = variables.length > 0 && `jq -Rs '{document: ., variables: {${variables.map(name => `${name}: env.${name}`).join(', ')}}}' compose.yaml |`;
-  return [read, 'curl', `-X ${method}`, token.get() && '-H "Authorization: Bearer $TOKEN"', body && `-H 'Content-Type: ${type}'`, quote(server + path),
-    isFile ? `--data-binary @${read ? '-' : 'compose.yaml'}` : body && `-d ${quote(JSON.stringify(body))}`].filter(Boolean).join(' ');
+  const read = variables.length > 0 &&
+    `jq -Rs '{document: ., variables: {${variables.map((name) => `${name}: env.${name}`).join(', ')}}}' compose.yaml |`;
+  return [
+    read,
+    'curl',
+    `-X ${method}`,
+    token.get() && '-H "Authorization: Bearer $TOKEN"',
+    body && `-H 'Content-Type: ${type}'`,
+    quote(server + path),
+    isFile ? `--data-binary @${read ? '-' : 'compose.yaml'}` : body && `-d ${quote(JSON.stringify(body))}`,
+  ].filter(Boolean).join(' ');
 }
 
-export const send = ({method, path, body}) => ask(path, {method, body});
+export const send = ({ method, path, body }) => ask(path, { method, body });

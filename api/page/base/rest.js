@@ -7,7 +7,7 @@ const TOKEN = 'raftyard-token';
 export const server = location.host + location.pathname.replace(/\/[^/]*$/, '');
 export const token = {
   get: () => localStorage.getItem(TOKEN),
-  set: value => localStorage.setItem(TOKEN, value),
+  set: (value) => localStorage.setItem(TOKEN, value),
 };
 
 /** The server prints a link with its token, which must not stay in the address or the history of the browser. */
@@ -25,41 +25,55 @@ export function signOut() {
 }
 
 /** Signing out in one tab also ends the others, whose open streams would otherwise continue. */
-export const followSignOut = () => addEventListener('storage', ({key, newValue}) => key === TOKEN && newValue == null && location.reload());
+export const followSignOut = () =>
+  addEventListener('storage', ({ key, newValue }) => key === TOKEN && newValue == null && location.reload());
 
-export async function request(path, {method = 'GET', body, accept, signal} = {}) {
-  const headers = {...(token.get() && {Authorization: `Bearer ${token.get()}`}), ...(accept && {Accept: accept}), ...(body && {'Content-Type': 'application/json'})};
-  const response = await fetch(path.slice(1), {method, headers, signal, body: body && JSON.stringify(body)});
+export async function request(path, { method = 'GET', body, accept, signal } = {}) {
+  const headers = {
+    ...(token.get() && { Authorization: `Bearer ${token.get()}` }),
+    ...(accept && { Accept: accept }),
+    ...(body && { 'Content-Type': 'application/json' }),
+  };
+  const response = await fetch(path.slice(1), { method, headers, signal, body: body && JSON.stringify(body) });
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(problem.detail ?? `HTTP ${response.status}`), {hint: problem.hint, status: response.status});
+  throw Object.assign(new Error(problem.detail ?? `HTTP ${response.status}`), {
+    hint: problem.hint,
+    status: response.status,
+  });
 }
 
-export const ask = (path, options) => request(path, options).then(response => response.json());
+export const ask = (path, options) => request(path, options).then((response) => response.json());
 
 /** What a response brings, in batches as it arrives, cut at `end`. */
 async function* parts(response, end) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   try {
-    for (let text = ''; ;) {
-      const {done, value} = await reader.read();
+    for (let text = '';;) {
+      const { done, value } = await reader.read();
       if (done) return;
       const whole = (text + value).split(end);
       text = whole.pop();
       if (whole.length) yield whole;
     }
-  } finally { reader.cancel().catch(() => {}); } // whoever has read enough frees the connection
+  } finally {
+    reader.cancel().catch(() => {});
+  } // whoever has read enough frees the connection
 }
 
 /** The server's events after `since`, until the connection ends. */
 export async function* stream(path, since, signal) {
-  for await (const blocks of parts(await request(`${path}?since=${since}`, {accept: 'text/event-stream', signal}), '\n\n')) {
-    const events = blocks.filter(block => !/^event:/m.test(block)).map(block => /^data: (.*)$/m.exec(block)).filter(Boolean).map(([, data]) => JSON.parse(data));
+  for await (
+    const blocks of parts(await request(`${path}?since=${since}`, { accept: 'text/event-stream', signal }), '\n\n')
+  ) {
+    const events = blocks.filter((block) => !/^event:/m.test(block)).map((block) => /^data: (.*)$/m.exec(block)).filter(
+      Boolean,
+    ).map(([, data]) => JSON.parse(data));
     if (events.length) yield events;
   }
 }
 
 /** Lines of JSON, until the connection ends. */
 export async function* lines(path, signal) {
-  for await (const found of parts(await request(path, {signal}), '\n')) yield found.map(line => JSON.parse(line));
+  for await (const found of parts(await request(path, { signal }), '\n')) yield found.map((line) => JSON.parse(line));
 }

@@ -4,33 +4,45 @@
 // hear of it over a BroadcastChannel. Hidden tabs ask nothing. navigator.locks decides whose turn it is, and is there on
 // localhost and over HTTPS only; elsewhere each tab asks for itself.
 
-import {votersIn} from '../base/model.js';
-import {ask, stream} from '../base/rest.js';
+import { votersIn } from '../base/model.js';
+import { ask, stream } from '../base/rest.js';
 
 const IDLE_MS = 5000, BUSY_MS = 1000, SOON_MS = 60;
 const SHARE = 50, MOST_MS = 10_000; // a look that usually takes 10 ms is repeated after 500 ms at the earliest
 const ENTRIES = 40;
 
-const turn = (name, signal, use) => (navigator.locks ? navigator.locks.request(`raftyard ${name}`, {signal}, use) : use());
+const turn = (
+  name,
+  signal,
+  use,
+) => (navigator.locks ? navigator.locks.request(`raftyard ${name}`, { signal }, use) : use());
 
 /** Calls `tell` with every record of the cluster. Returns its clock, and what ends it. */
 export function follow(cluster, tell) {
   const at = `/clusters/${cluster}`;
   let visit = new AbortController();
-  let startedAt, isSimulated = false, known = {at: 0, now_ns: 0}, speed = 1, pace = 1, last = 0, lastStats = '', isAsking = false, wake = () => {};
+  let startedAt,
+    isSimulated = false,
+    known = { at: 0, now_ns: 0 },
+    speed = 1,
+    pace = 1,
+    last = 0,
+    lastStats = '',
+    isAsking = false,
+    wake = () => {};
 
   /** The server's clock; simulated time may pass faster, or not at all. A busy server does not reach the speed that was set. */
   const clock = () => known.now_ns + (performance.now() - known.at) * 1e6 * Math.min(speed, pace);
-  const setClock = ({now_ns}) => {
+  const setClock = ({ now_ns }) => {
     const at = performance.now();
     if (isSimulated && at > known.at) pace = Math.max(0, (now_ns - known.now_ns) / (at - known.at) / 1e6);
-    known = {at, now_ns};
+    known = { at, now_ns };
   };
 
   async function catchUp() {
     for (;;) {
-      const {metadata, results} = await ask(`${at}/events?since=${last}&limit=1000`);
-      hear({since: last, last: metadata.last_seq, events: results, isCut: last > 0 && metadata.dropped != null});
+      const { metadata, results } = await ask(`${at}/events?since=${last}&limit=1000`);
+      hear({ since: last, last: metadata.last_seq, events: results, isCut: last > 0 && metadata.dropped != null });
       if (results.length < 1000) return;
     }
   }
@@ -39,52 +51,70 @@ export function follow(cluster, tell) {
   function hear(batch) {
     if (batch.since > last) return catchUp().catch(() => {});
     if (batch.isCut) again(); // the server had forgotten events before they were read
-    const events = batch.events.filter(event => event.seq > last);
+    const events = batch.events.filter((event) => event.seq > last);
     last = Math.max(last, batch.last);
-    const own = events.filter(event => event.cluster === cluster);
-    if (events.some(event => event.kind.startsWith('cluster-'))) tell([{kind: 'clusters'}]);
+    const own = events.filter((event) => event.cluster === cluster);
+    if (events.some((event) => event.kind.startsWith('cluster-'))) tell([{ kind: 'clusters' }]);
     if (!own.length) return;
     tell(own);
     wake();
   }
 
   function see(record) {
-    if (record.stats.started_at !== startedAt) { visible(); return; } // simulated time was turned back
+    if (record.stats.started_at !== startedAt) {
+      visible();
+      return;
+    } // simulated time was turned back
     setClock(record.stats);
     if (record.time && record.time.speed !== speed) { // changed elsewhere
       speed = pace = record.time.speed;
-      tell([{kind: 'time', time: record.time}]);
+      tell([{ kind: 'time', time: record.time }]);
     }
-    const found = JSON.stringify({...record.stats, now_ns: 0, last_seq: 0});
+    const found = JSON.stringify({ ...record.stats, now_ns: 0, last_seq: 0 });
     if (found !== lastStats || Object.keys(record.logs).length) tell([record]);
     lastStats = found;
-    tell([{kind: 'beat'}]);
+    tell([{ kind: 'beat' }]);
   }
 
   async function begin(visit) {
-    const {signal} = visit;
-    const [stats, time] = await Promise.all([ask(`${at}/stats`, {signal}), ask('/clock', {signal})]);
+    const { signal } = visit;
+    const [stats, time] = await Promise.all([ask(`${at}/stats`, { signal }), ask('/clock', { signal })]);
     setClock(stats);
     speed = pace = time.speed ?? 1;
     isSimulated = time.clock === 'virtual';
     if (stats.started_at !== startedAt) {
       [startedAt, last, lastStats] = [stats.started_at, 0, ''];
-      tell([{kind: 'begin', t_ns: 0, startedAt: time.clock === 'live' ? Date.parse(startedAt) : null, voters: votersIn(stats)}]);
+      tell([{
+        kind: 'begin',
+        t_ns: 0,
+        startedAt: time.clock === 'live' ? Date.parse(startedAt) : null,
+        voters: votersIn(stats),
+      }]);
     }
-    tell([{kind: 'time', time}]);
+    tell([{ kind: 'time', time }]);
     const tabs = new BroadcastChannel('raftyard');
     signal.addEventListener('abort', () => tabs.close());
-    tabs.onmessage = ({data}) => (data.events ? hear(data) : data.cluster === cluster && (data.health ? tell([{kind: 'health', health: data.health}]) : see(data.record)));
+    tabs.onmessage = (
+      { data },
+    ) => (data.events
+      ? hear(data)
+      : data.cluster === cluster && (data.health ? tell([{ kind: 'health', health: data.health }]) : see(data.record)));
     const nodes = stats.node_count > stats.nodes.length ? await allNodes(stats.node_count, signal) : [];
-    if (nodes.length && !last) tell([{kind: 'nodes', t_ns: 0, results: nodes.map(({id, address, capacity, votes}) => ({id, address, capacity, votes}))}]);
+    if (nodes.length && !last) {
+      tell([{
+        kind: 'nodes',
+        t_ns: 0,
+        results: nodes.map(({ id, address, capacity, votes }) => ({ id, address, capacity, votes })),
+      }]);
+    }
     await catchUp();
-    if (nodes.length) tell([{kind: 'nodes', t_ns: stats.now_ns, last_seq: stats.last_seq, results: nodes}]);
-    see({kind: 'seen', t_ns: stats.now_ns, stats, logs: await logs(votersWithLogs(stats), signal)});
+    if (nodes.length) tell([{ kind: 'nodes', t_ns: stats.now_ns, last_seq: stats.last_seq, results: nodes }]);
+    see({ kind: 'seen', t_ns: stats.now_ns, stats, logs: await logs(votersWithLogs(stats), signal) });
     askHealth(tabs, signal);
     await Promise.all([
       turn('events', signal, async () => {
         for await (const events of stream('/events', last, signal)) {
-          const batch = {since: last, last: events.at(-1).seq, events, isCut: events[0].seq > last + 1};
+          const batch = { since: last, last: events.at(-1).seq, events, isCut: events[0].seq > last + 1 };
           tabs.postMessage(batch);
           hear(batch);
         }
@@ -99,33 +129,47 @@ export function follow(cluster, tell) {
     if (isAsking) return;
     isAsking = true;
     try {
-      const health = await ask(`${at}/health`, {signal});
+      const health = await ask(`${at}/health`, { signal });
       if (signal.aborted) return;
-      tabs.postMessage({cluster, health});
-      tell([{kind: 'health', health}]);
-    } catch { /* The next look asks again. */ }
-    finally { isAsking = false; }
+      tabs.postMessage({ cluster, health });
+      tell([{ kind: 'health', health }]);
+    } catch {
+      /* The next look asks again. */
+    } finally {
+      isAsking = false;
+    }
   }
 
   async function allNodes(count, signal) {
     const found = [];
     for (let offset = 0; offset < count; offset += 1000) {
       const part = `limit=1000&offset=${offset}`; // without a leader, the nodes are asked one by one
-      found.push(...(await ask(`${at}/load?${part}`, {signal}).catch(() => ask(`${at}/nodes?${part}`, {signal}))).results);
+      found.push(
+        ...(await ask(`${at}/load?${part}`, { signal }).catch(() => ask(`${at}/nodes?${part}`, { signal }))).results,
+      );
     }
     return found;
   }
 
   async function keepLooking(tabs, signal) {
-    for (let indexes = '', before = '', quiet = 0, cost = 10; ;) {
+    for (let indexes = '', before = '', quiet = 0, cost = 10;;) {
       const start = performance.now();
       askHealth(tabs, signal);
-      const [stats, time] = await Promise.all([ask(`${at}/stats`, {signal}), isSimulated && ask('/clock', {signal})]);
+      const [stats, time] = await Promise.all([
+        ask(`${at}/stats`, { signal }),
+        isSimulated && ask('/clock', { signal }),
+      ]);
       const voters = votersWithLogs(stats);
-      const found = JSON.stringify(voters.map(node => [node.id, node.last_index, node.commit_index]));
-      const record = {kind: 'seen', t_ns: stats.now_ns, stats, time, logs: found === indexes ? {} : await logs(voters, signal)};
+      const found = JSON.stringify(voters.map((node) => [node.id, node.last_index, node.commit_index]));
+      const record = {
+        kind: 'seen',
+        t_ns: stats.now_ns,
+        stats,
+        time,
+        logs: found === indexes ? {} : await logs(voters, signal),
+      };
       indexes = found;
-      tabs.postMessage({cluster, record});
+      tabs.postMessage({ cluster, record });
       see(record);
       quiet = lastStats === before ? quiet + 1 : 0;
       before = lastStats;
@@ -135,23 +179,39 @@ export function follow(cluster, tell) {
     }
   }
 
-  const votersWithLogs = stats => stats.nodes.map(node => node.stats).filter(node => node?.last_index != null && node.state !== 'WORKER').slice(0, 9);
+  const votersWithLogs = (stats) =>
+    stats.nodes.map((node) => node.stats).filter((node) => node?.last_index != null && node.state !== 'WORKER').slice(
+      0,
+      9,
+    );
 
   async function logs(voters, signal) {
-    const newest = Math.max(0, ...voters.map(node => node.last_index));
+    const newest = Math.max(0, ...voters.map((node) => node.last_index));
     if (!newest) return {};
-    const {results} = await ask(`${at}/voters?log=${Math.max(1, newest - ENTRIES + 1)}..${newest}`, {signal}).catch(() => ({results: []}));
-    return Object.fromEntries(results.map(node => [node.id, node.log]));
+    const { results } = await ask(`${at}/voters?log=${Math.max(1, newest - ENTRIES + 1)}..${newest}`, { signal }).catch(
+      () => ({ results: [] }),
+    );
+    return Object.fromEntries(results.map((node) => [node.id, node.log]));
   }
 
   /** Until `most` has passed; only until `least` when something happens. */
   function pause(least, most, signal) {
     return new Promise((resolve, reject) => {
       const start = performance.now();
-      const stop = () => { clearTimeout(timer); reject(signal.reason); };
-      const end = () => { signal.removeEventListener('abort', stop); resolve(); };
+      const stop = () => {
+        clearTimeout(timer);
+        reject(signal.reason);
+      };
+      const end = () => {
+        signal.removeEventListener('abort', stop);
+        resolve();
+      };
       let timer = setTimeout(end, most);
-      wake = () => { wake = () => {}; clearTimeout(timer); timer = setTimeout(end, Math.max(0, least - (performance.now() - start))); };
+      wake = () => {
+        wake = () => {};
+        clearTimeout(timer);
+        timer = setTimeout(end, Math.max(0, least - (performance.now() - start)));
+      };
       signal.addEventListener('abort', stop);
     });
   }
@@ -160,12 +220,13 @@ export function follow(cluster, tell) {
     visit.abort();
     if (document.hidden) return;
     const mine = visit = new AbortController();
-    try { await begin(mine); }
-    catch (error) {
+    try {
+      await begin(mine);
+    } catch (error) {
       if (mine !== visit || mine.signal.aborted) return;
       mine.abort();
       const isRefused = [401, 403].includes(error.status);
-      tell([{kind: isRefused ? 'locked' : 'silent', status: error.status, why: error.status ? error.message : ''}]);
+      tell([{ kind: isRefused ? 'locked' : 'silent', status: error.status, why: error.status ? error.message : '' }]);
       if (!isRefused) again();
     }
   }
@@ -178,5 +239,17 @@ export function follow(cluster, tell) {
 
   document.addEventListener('visibilitychange', visible);
   visible();
-  return {clock, again: visible, setSpeed(value) { known = {at: performance.now(), now_ns: clock()}; [speed, pace] = [value, Math.min(value, 1)]; }, end() { document.removeEventListener('visibilitychange', visible); visit.abort(); visit = null; }};
+  return {
+    clock,
+    again: visible,
+    setSpeed(value) {
+      known = { at: performance.now(), now_ns: clock() };
+      [speed, pace] = [value, Math.min(value, 1)];
+    },
+    end() {
+      document.removeEventListener('visibilitychange', visible);
+      visit.abort();
+      visit = null;
+    },
+  };
 }

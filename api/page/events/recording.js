@@ -1,6 +1,6 @@
 // A recorded run instead of a server: what `raftyard scenario run` has embedded in this page, or an event log from a file.
 
-const byName = new Intl.Collator('en', {numeric: true}).compare;
+const byName = new Intl.Collator('en', { numeric: true }).compare;
 const VOTERS = 5; // of a larger cluster, the first nodes vote; events tell of later changes
 
 /** The recording that is part of the page, or null. */
@@ -13,19 +13,30 @@ export function embedded() {
 export async function fromFile(file) {
   const text = await file.text();
   const events = text.trim().split('\n').map((line, i) => {
-    try { return JSON.parse(line); } catch { throw new Error(`${file.name}, line ${i + 1}, is not an event in JSON; expected the output of: raftyard scenario run --events FILE`); }
+    try {
+      return JSON.parse(line);
+    } catch {
+      throw new Error(
+        `${file.name}, line ${
+          i + 1
+        }, is not an event in JSON; expected the output of: raftyard scenario run --events FILE`,
+      );
+    }
   });
-  return {title: file.name, told: '', events, messages: []};
+  return { title: file.name, told: '', events, messages: [] };
 }
 
-export const clustersIn = ({events}) => [...new Set(events.map(event => event.cluster).filter(cluster => cluster != null))].sort(byName);
+export const clustersIn = ({ events }) =>
+  [...new Set(events.map((event) => event.cluster).filter((cluster) => cluster != null))].sort(byName);
 
 /** Like follow() in feed.js: tells all records at once. */
-export function replay({events}, cluster, tell) {
-  const own = events.filter(event => event.cluster == null || event.cluster === cluster);
-  const nodes = new Set(own.flatMap(({kind, node, data}) => [node, kind === 'node-added' && data.name]).filter(Boolean));
+export function replay({ events }, cluster, tell) {
+  const own = events.filter((event) => event.cluster == null || event.cluster === cluster);
+  const nodes = new Set(
+    own.flatMap(({ kind, node, data }) => [node, kind === 'node-added' && data.name]).filter(Boolean),
+  );
   const voters = [...nodes].sort(byName).slice(0, VOTERS);
   const end = own.at(-1)?.t_ns ?? 0;
-  queueMicrotask(() => tell([{kind: 'begin', t_ns: 0, startedAt: null, voters}, ...own]));
-  return {clock: () => end, end() {}};
+  queueMicrotask(() => tell([{ kind: 'begin', t_ns: 0, startedAt: null, voters }, ...own]));
+  return { clock: () => end, end() {} };
 }
