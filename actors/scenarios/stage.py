@@ -69,7 +69,7 @@ def failing_step(what: str) -> Iterator[None]:
 class Stage(Targets):
     """A new cluster or, with a `door`, an existing one: the door is called with the system and the name of the
     cluster in it. Times are texts with units ("5s") or seconds. `environment` creates one in place of the usual
-    one, from the function that says whether a property is violated."""
+    one, from the function that says whether a property is violated. `one_clock` is passed to `Virtual`."""
 
     def __init__(
         self,
@@ -82,6 +82,7 @@ class Stage(Targets):
         always: tuple[str, ...] = ("raft", "at-most-one-leader-per-term", "no-replica-lost"),
         cluster: ClusterShape | None = None,
         shuffle_seed: int | None = None,
+        one_clock: bool | None = None,
         door: Door | None = None,
         environment: Callable[[Callable[[], bool]], Environment] | None = None,
     ) -> None:
@@ -100,6 +101,8 @@ class Stage(Targets):
             raise ValueError(f"clock {clock!r}{nearest(clock, ('virtual', 'live'))}")
         if nodes is not None and not 1 <= nodes <= MAX_NODES:
             raise ValueError(f"a cluster has 1 to {MAX_NODES} nodes, not {nodes}")
+        if one_clock and clock == "live":
+            raise ValueError('one_clock needs virtual time; pass clock="virtual"')
         if door is not None and clock != "live":
             raise ValueError("an existing cluster always uses the live clock")
         self.door = door
@@ -116,7 +119,12 @@ class Stage(Targets):
         else:
             epoch_ns = epoch_ns_of(shape.wall_clock)
             self.environment = VirtualEnvironment(
-                seed, self._alarm, has_hosts=has_hosts, shuffle_seed=shuffle_seed, epoch_ns=epoch_ns
+                seed,
+                self._alarm,
+                has_hosts=has_hosts,
+                shuffle_seed=shuffle_seed,
+                epoch_ns=epoch_ns,
+                one_clock=one_clock,
             )
         self.system = self.environment.system
         self.hosts = self.system if isinstance(self.system, SimulatedHosts) else None

@@ -28,7 +28,9 @@ def read_arguments(data: StrPath | None, arguments: Mapping[str, object]) -> Set
         if name not in _NAMES:
             from raftyard.actors.scenarios.document import nearest
 
-            raise TypeError(f"Yard has no argument {name!r}{nearest(name, ('data', 'seed', 'shape', *_NAMES))}")
+            raise TypeError(
+                f"Yard has no argument {name!r}{nearest(name, ('data', 'seed', 'shape', 'one_clock', *_NAMES))}"
+            )
         if name == "token" and arguments[name] is not None and not str(arguments[name]).strip():
             raise ValueError("token is empty; pass a secret, or None")
     texts = {name.upper(): _as_text(name, value) for name, value in arguments.items() if value is not None}

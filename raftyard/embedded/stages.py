@@ -82,12 +82,14 @@ class _SharedEnvironment(LiveEnvironment):
 class VirtualStage(SimulatedTime):
     """A Simulation that is served over REST. Its time only passes while a verb or a request waits."""
 
-    def __init__(self, shape: ClusterShape, seed: int) -> None:
+    def __init__(self, shape: ClusterShape, seed: int, one_clock: bool | None) -> None:
         epoch_ns = epoch_ns_of(shape.wall_clock)
         self.simulation = Simulation(
             seed=seed,
             cluster=shape,
-            environment=lambda alarm: VirtualEnvironment(seed, alarm, raise_crashes=False, epoch_ns=epoch_ns),
+            environment=lambda alarm: VirtualEnvironment(
+                seed, alarm, raise_crashes=False, epoch_ns=epoch_ns, one_clock=one_clock
+            ),
         )
         super().__init__(seed)
         self.lock = self._lock

@@ -57,8 +57,9 @@ class Yard(Verbs):
 
     `runtime` is "simulated", "container", "process", or the last two. With `data`, the cluster is stored in that
     directory, and real replicas keep running after `close`. `port` serves REST and the dashboard; 0 selects a free
-    one. With the virtual `clock`, time only passes while a verb waits, `seed` determines everything, and `shape` is the
-    `cluster` of a scenario file. Further arguments are the settings of `raftyard serve` in lower case.
+    one. With the virtual `clock`, time only passes while a verb waits, `seed` determines everything, `shape` is the
+    `cluster` of a scenario file, and `one_clock` is passed to `Virtual`. Further arguments are the settings of
+    `raftyard serve` in lower case.
 
     Raises TypeError and ValueError for invalid arguments, and CannotStart.
     """
@@ -79,6 +80,7 @@ class Yard(Verbs):
         clock: Literal["live", "virtual"] = "live",
         seed: int = 1,
         shape: Mapping[str, Any] | None = None,
+        one_clock: bool | None = None,
         **settings: Unpack[YardSettings],
     ) -> None:
         checked = read_arguments(data, {"nodes": nodes, "runtime": runtime, "port": port, "clock": clock, **settings})
@@ -91,9 +93,11 @@ class Yard(Verbs):
             sizes = {"nodes": checked.nodes, "capacity": checked.capacity}
             cluster = msgspec.convert(sizes | dict(shape or {}), ClusterShape)
             checked = msgspec.structs.replace(checked, nodes=cluster.nodes)
-            self._stage = self._virtual = VirtualStage(cluster, seed)
+            self._stage = self._virtual = VirtualStage(cluster, seed, one_clock)
         elif shape is not None:
             raise ValueError('shape describes a simulation; add clock="virtual"')
+        elif one_clock:
+            raise ValueError('one_clock needs virtual time; add clock="virtual"')
         try:
             self._start(checked, ADVICE, has_ports=port is not None)
         except CannotStart as error:

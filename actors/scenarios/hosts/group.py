@@ -293,6 +293,18 @@ class SimulatedHosts(Virtual):
         """Like `Virtual.run_until`, but `predicate` is evaluated once all hosts have done what is due at a time."""
         return self._run_all(self.clock_ns + ns_from_s(within_s), predicate)
 
+    def _step(self, end: int | None) -> bool:
+        """Let all hosts do what is due next. A Pykka program advances the clock this way while it waits."""
+        times_ns = [system.heap[0][0] for system in self._systems if system.heap]
+        if any(system.ready for system in self._systems):
+            times_ns.append(self.clock_ns)
+        has_work = bool(times_ns) and (end is None or min(times_ns) <= end)
+        if has_work:
+            self.run(until_ns=min(times_ns))
+        elif end is not None:
+            self.run(until_ns=end)
+        return has_work
+
     def _run_all(self, end_ns: int, stop: Callable[[], bool]) -> bool:
         while not stop():
             now_ns = end_ns + 1

@@ -31,7 +31,7 @@ class Notices:
     def suggest_one_clock(self, name: str, frame: FrameType) -> None:
         """Warn that something uses real time, unless the user has chosen that."""
         if self._one_clock is None:
-            advice = "pass one_clock=True to Virtual to simulate it, or one_clock=False to accept this"
+            advice = "pass one_clock=True to simulate it, or one_clock=False to accept this"
             self.warn(f"{name} does not follow virtual time; {advice}", frame)
 
     def raise_error(self) -> None:

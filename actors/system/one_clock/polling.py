@@ -96,7 +96,7 @@ class Polling:
 
     def _note_polling(self, name: str) -> None:
         if not self.has_paused and self._system.one_clock is None:
-            advice = "pass one_clock=True to Virtual to notice that sooner"
+            advice = "pass one_clock=True to notice that sooner"
             self._notices.warn(f"{name} seems to poll, so its rounds now take virtual time; {advice}", sys._getframe())
         self.has_paused = True
 
