@@ -1,7 +1,10 @@
-"""PySyncObj for comparison: three processes on loopback with default settings, and a client in the leader's process.
+"""PySyncObj for comparison: three processes on loopback, and a client in the leader's process.
 
-`python -m benchmarks._pysyncobj JOURNAL OWN OTHER OTHER` is one of them. It reads commands from standard input and
-writes the results to standard output.
+By default, PySyncObj sends a batch of entries every 100 ms. Its `config.py` advises `appendEntriesUseBatch=False` for
+single requests, so both settings can be measured. All others keep their defaults.
+
+`python -m benchmarks._pysyncobj batched|unbatched JOURNAL OWN OTHER OTHER` is one of the processes. It reads commands
+from standard input and writes the results to standard output.
 """
 
 from __future__ import annotations
@@ -21,12 +24,14 @@ from typing import Any, Self
 from . import talk
 
 PAYLOAD = b"p" * 100
+REPORT_CPU = "report-cpu"
 
 
 class Peers:
     """The three processes, as a context manager; `is_there` is False when the package is not installed."""
 
-    def __init__(self, durable: bool = False) -> None:
+    def __init__(self, durable: bool = False, *, is_batched: bool = True) -> None:
+        self._mode = "batched" if is_batched else "unbatched"
         self._place = TemporaryDirectory(dir=".") if durable else None
         self.is_there = importlib.util.find_spec("pysyncobj") is not None
         self._processes: list[subprocess.Popen[str]] = []
@@ -39,7 +44,7 @@ class Peers:
         for own in addresses:
             others = [address for address in addresses if address != own]
             journal = "" if self._place is None else str(Path(self._place.name).resolve() / own)
-            command = [sys.executable, "-m", "benchmarks._pysyncobj", journal, own, *others]
+            command = [sys.executable, "-m", "benchmarks._pysyncobj", self._mode, journal, own, *others]
             pipe = subprocess.PIPE
             self._processes.append(
                 subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, cwd=Path(__file__).parent.parent)
@@ -55,25 +60,29 @@ class Peers:
 
     def load(self, outstanding: int, for_s: float, warm_up_s: float) -> list[int]:
         """Sorted latencies in nanoseconds of the commands that were answered within for_s after the warm-up."""
+        order = {"outstanding": outstanding, "for_s": for_s, "warm_up_s": warm_up_s}
         deadline = time.monotonic() + 60
         while time.monotonic() < deadline:
             for process in self._processes:
-                took = _order(process, {"outstanding": outstanding, "for_s": for_s, "warm_up_s": warm_up_s})
+                took: list[int] | None = _order(process, order)
                 if took is not None:
                     return took
             time.sleep(0.2)
         raise RuntimeError("pysyncobj has had no leader for 60 s")
 
+    def measure_cpu_s(self) -> float:
+        """Return the CPU time that the three processes have used so far."""
+        return sum(float(_order(process, REPORT_CPU)) for process in self._processes)
 
-def _order(process: subprocess.Popen[str], order: dict[str, float]) -> list[int] | None:
+
+def _order(process: subprocess.Popen[str], order: dict[str, float] | str) -> Any:
     assert process.stdin is not None and process.stdout is not None
     process.stdin.write(json.dumps(order) + "\n")
     process.stdin.flush()
     line = process.stdout.readline()
     if not line:
         raise RuntimeError("a pysyncobj process ended; its own words are above")
-    answer: list[int] | None = json.loads(line)
-    return answer
+    return json.loads(line)
 
 
 def _free_addresses(count: int) -> list[str]:
@@ -119,13 +128,15 @@ class _Load:
         return None if self._has_failed else sorted(self._took_ns)
 
 
-def _serve(journal: str, own: str, others: list[str]) -> None:
+def _serve(mode: str, journal: str, own: str, others: list[str]) -> None:
     """One member's life: it answers null while it does not lead."""
     from pysyncobj import SyncObj, SyncObjConf, replicated  # type: ignore[import-untyped]  # only in its own processes
 
+    settings = SyncObjConf(journalFile=journal or None, appendEntriesUseBatch=mode == "batched")
+
     class Counter(SyncObj):  # type: ignore[misc]
         def __init__(self) -> None:
-            super().__init__(own, others, SyncObjConf(journalFile=journal or None))
+            super().__init__(own, others, settings)
             self.count = 0
 
         @replicated  # type: ignore[untyped-decorator]
@@ -136,12 +147,15 @@ def _serve(journal: str, own: str, others: list[str]) -> None:
     counter = Counter()
     for line in sys.stdin:
         leader = counter._getLeader()
-        if leader is not None and str(leader) == own:
-            answer = json.dumps(_Load(counter, json.loads(line)).wait())
+        order = json.loads(line)
+        if order == REPORT_CPU:
+            answer = json.dumps(time.process_time())
+        elif leader is not None and str(leader) == own:
+            answer = json.dumps(_Load(counter, order).wait())
         else:
             answer = "null"
         print(answer, flush=True)
 
 
 if __name__ == "__main__":
-    _serve(sys.argv[1], sys.argv[2], sys.argv[3:])
+    _serve(sys.argv[1], sys.argv[2], sys.argv[3], sys.argv[4:])

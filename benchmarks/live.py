@@ -2,8 +2,8 @@
 
 A client actor keeps 1, 100 or 1,000 commands of 100 bytes outstanding at the leader. A command counts when it is
 answered, after it was applied there. Members use memory storage and default timeouts. PySyncObj runs alternately as
-three processes on loopback with its own default settings, with the client in the leader's process, where it is
-fastest.
+three processes on loopback, with the client in the leader's process, where it is fastest. It is measured with its
+default settings and, for a single command, also without batching, as it advises.
 """
 
 from __future__ import annotations
@@ -90,6 +90,14 @@ def one_run(outstanding: int, for_s: float) -> Figures:
     return figures(took, for_s) | {"cpu_us_per_commit": 1e6 * spent / max(1, len(took)) * _share(for_s)}
 
 
+def measure_peers(peers: Peers, outstanding: int, for_s: float) -> Figures:
+    """Put one load on PySyncObj, and count the CPU time of its three processes."""
+    begin = peers.measure_cpu_s()
+    took = peers.load(outstanding, for_s, WARM_UP_S)
+    spent = peers.measure_cpu_s() - begin
+    return figures(took, for_s) | {"cpu_us_per_commit": 1e6 * spent / max(1, len(took)) * _share(for_s)}
+
+
 def _share(for_s: float) -> float:
     """The part of the CPU time that belongs to the commands that count."""
     return for_s / (for_s + WARM_UP_S)
@@ -109,17 +117,21 @@ def run(options: Options) -> dict[str, Any]:
     runs, for_s = number(options, "runs", 5), float(number(options, "seconds", 2))
     ours: dict[int, list[Figures]] = {outstanding: [] for outstanding in OUTSTANDING}
     theirs: dict[int, list[Figures]] = {outstanding: [] for outstanding in OUTSTANDING}
-    with Peers() as peers:
+    unbatched: dict[int, list[Figures]] = {1: []}
+    with Peers() as peers, Peers(is_batched=False) as unbatched_peers:
         for turn in range(runs):
             for outstanding in OUTSTANDING:
                 ours[outstanding].append(one_run(outstanding, for_s))
                 if peers.is_there:
-                    theirs[outstanding].append(figures(peers.load(outstanding, for_s, WARM_UP_S), for_s))
+                    theirs[outstanding].append(measure_peers(peers, outstanding, for_s))
+                if peers.is_there and outstanding in unbatched:
+                    unbatched[outstanding].append(measure_peers(unbatched_peers, outstanding, for_s))
             talk(f"live: run {turn + 1} of {runs}")
     return {
         "runs": runs,
         "outstanding": _told(ours),
         "pysyncobj": _told(theirs) if peers.is_there else None,
+        "pysyncobj_unbatched": _told(unbatched) if peers.is_there else None,
     }
 
 
