@@ -55,7 +55,7 @@ def fork_slices(state: ClusterState) -> Generator[None, None, ClusterState]:
             case VolumeTable():
                 continue  # It refers to the copies of other tables.
             case ServiceTable():
-                own = ServiceTable(tuple([copy.copy(one) for one in value.all.values()]), value.next_number)
+                own = ServiceTable(tuple([copy.copy(service) for service in value.all.values()]), value.next_number)
                 own.undecided.waiting = dict(value.undecided.waiting)
             case _:
                 own = _own(value)

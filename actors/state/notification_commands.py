@@ -39,7 +39,7 @@ EXPLAINED = 10
 def add_receiver(tables: ClusterTables, change: Change, command: c.AddReceiver) -> Outcome:
     """It is told of problems from now on."""
     known = tables.notifying.receivers
-    if any(one.name == command.name for one in known):
+    if any(known_receiver.name == command.name for known_receiver in known):
         raise Refused("exists", f"there is already a receiver {command.name}; remove it, or choose another name")
     if len(known) >= MOST_RECEIVERS:
         raise Refused("exists", f"there are {MOST_RECEIVERS} receivers, which is the maximum; remove some of them")
@@ -53,43 +53,45 @@ def add_receiver(tables: ClusterTables, change: Change, command: c.AddReceiver) 
 def remove_receiver(tables: ClusterTables, change: Change, command: c.RemoveReceiver) -> Outcome:
     """After the last one, nothing is remembered: the next one is told of all problems that there are."""
     notifying = tables.notifying
-    rest = tuple([one for one in notifying.receivers if one.name != command.name])
+    rest = tuple([receiver for receiver in notifying.receivers if receiver.name != command.name])
     if rest == notifying.receivers:
         raise Refused("unknown-receiver", f"there is no receiver {command.name}")
-    waiting = [_without(one, command.name) for one in notifying.waiting]
-    after = replace(notifying, receivers=rest, waiting=tuple([one for one in waiting if one.receivers]))
+    waiting = [_without(notification, command.name) for notification in notifying.waiting]
+    after = replace(
+        notifying, receivers=rest, waiting=tuple([notification for notification in waiting if notification.receivers])
+    )
     tables.notifying = after if after.readers else Notifying(receivers=rest)
     change.emit("receiver-removed", receiver=command.name)
     return Outcome()
 
 
 def tell(tables: ClusterTables, change: Change, command: c.TellProblems) -> Outcome:
-    """Notify all receivers of problems that have begun, and of those that are over. What they were told before, perhaps
-    by an earlier leader, is left out."""
+    """Notify all receivers of problems that have begun or ended. Whatever they already know, perhaps from an earlier
+    leader, is left out."""
     notifying = tables.notifying
-    told = {one.subject: one for one in notifying.told}
+    told = {problem.subject: problem for problem in notifying.told}
     ended = [told[subject] for subject in command.over if subject in told]
-    over = [replace(one, is_removed=_is_removed(tables, one.subject)) for one in ended]
-    past = {one.subject: one for one in notifying.past if change.at_ms - one.ended_ms < RETURNS_MS}
+    over = [replace(problem, is_removed=_is_removed(tables, problem.subject)) for problem in ended]
+    past = {problem.subject: problem for problem in notifying.past if change.at_ms - problem.ended_ms < RETURNS_MS}
     began = [
-        replace(one, since_ms=change.at_ms, calm_s=_calm_s(past.pop(one.subject, None)))
-        for one in command.began
-        if one.subject not in told
+        replace(problem, since_ms=change.at_ms, calm_s=_calm_s(past.pop(problem.subject, None)))
+        for problem in command.began
+        if problem.subject not in told
     ]
     began = began[: MOST_TOLD - len(told)]
     if not notifying.readers or not (began or over):
         return Outcome(duplicate=True)
-    began = [one if place < EXPLAINED else _short(one) for place, one in enumerate(began)]
-    for one in over:
-        del told[one.subject]
-        past[one.subject] = PastProblem(subject=one.subject, ended_ms=change.at_ms, calm_s=one.calm_s)
-    told |= {one.subject: _short(one) for one in began}
+    began = [problem if place < EXPLAINED else _short(problem) for place, problem in enumerate(began)]
+    for problem in over:
+        del told[problem.subject]
+        past[problem.subject] = PastProblem(subject=problem.subject, ended_ms=change.at_ms, calm_s=problem.calm_s)
+    told |= {problem.subject: _short(problem) for problem in began}
     if tables.rules >= Rules.PROBLEMS_HAVE_GRADES:
-        affected = {divide_subject(one)[0] for one in told.values()}
-        over = [replace(one, has_others=divide_subject(one)[0] in affected) for one in over]
-    receivers = tuple([one.name for one in notifying.readers])
+        affected = {divide_subject(problem)[0] for problem in told.values()}
+        over = [replace(problem, has_others=divide_subject(problem)[0] in affected) for problem in over]
+    receivers = tuple([receiver.name for receiver in notifying.readers])
     new = [_new(change, "problem", began, receivers), _new(change, "resolved", over, receivers)]
-    new = [one for one in new if one.problems]
+    new = [notification for notification in new if notification.problems]
     for notification in new:
         change.emit("notification", id=notification.id, text=title_of(notification))
     tables.notifying = replace(
@@ -104,12 +106,22 @@ def tell(tables: ClusterTables, change: Change, command: c.TellProblems) -> Outc
 def take_delivery(tables: ClusterTables, change: Change, command: c.ReportDelivery) -> Outcome:
     """A receiver has got a notification, or has not answered for some time."""
     notifying = tables.notifying
-    known = next((one for one in notifying.receivers if one.name == command.receiver), None)
+    known = next((receiver for receiver in notifying.receivers if receiver.name == command.receiver), None)
     if known is None:
         return Outcome(duplicate=True)
-    receivers = [replace(one, problem=command.problem) if one is known else one for one in notifying.receivers]
-    waiting = [_without(one, command.receiver) if one.id == command.notification else one for one in notifying.waiting]
-    after = replace(notifying, receivers=tuple(receivers), waiting=tuple([one for one in waiting if one.receivers]))
+    receivers = [
+        replace(receiver, problem=command.problem) if receiver is known else receiver
+        for receiver in notifying.receivers
+    ]
+    waiting = [
+        _without(notification, command.receiver) if notification.id == command.notification else notification
+        for notification in notifying.waiting
+    ]
+    after = replace(
+        notifying,
+        receivers=tuple(receivers),
+        waiting=tuple([notification for notification in waiting if notification.receivers]),
+    )
     if after == notifying:
         return Outcome(duplicate=True)
     tables.notifying = after
@@ -132,7 +144,7 @@ def _short(problem: ToldProblem) -> ToldProblem:
 
 
 def _without(notification: Notification, receiver: str) -> Notification:
-    return replace(notification, receivers=tuple([one for one in notification.receivers if one != receiver]))
+    return replace(notification, receivers=tuple([name for name in notification.receivers if name != receiver]))
 
 
 def _is_removed(tables: ClusterTables, subject: str) -> bool:

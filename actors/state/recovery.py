@@ -41,7 +41,7 @@ def keep_one_host(
         change = Change(state.applied_index, 0, "", False, state.rules)
         major_upgrades.abandon_upgrade(state._tables, change, upgrade, reason)
     first = nodes.present()[0].host_id
-    kept = [spec.name for spec in replicas] or [one.name for one in nodes.present() if one.host_id == first]
+    kept = [spec.name for spec in replicas] or [node.name for node in nodes.present() if node.host_id == first]
     changes: list[Command] = [spec for spec in replicas if state.node(spec.name) is None]
     changes += [RemoveNode(name=record.name) for record in nodes.present() if record.name not in kept]
     changes += [RemoveCluster(id=id) for id in state._clusters if id not in clusters]
@@ -52,19 +52,19 @@ def keep_one_host(
         state._tables.set_node(msgspec.structs.replace(record, host_id="", incarnation=0))
     # Their data is not in the backup. As for a new service, it will be where the first replica starts, unless there are
     # backups of it, which have to be restored first.
-    awaited = {one.volume for one in state.volumes.backed_up()} & volumes.places.keys()
+    awaited = {backed_up.volume for backed_up in state.volumes.backed_up()} & volumes.places.keys()
     if awaits_data:
         used = [name for name in volumes.places if not is_anonymous(name) and state.volumes.services_with(name)]
-        awaited = {*used, *[one.volume for one in state.volumes.backed_up()]}
+        awaited = {*used, *[backed_up.volume for backed_up in state.volumes.backed_up()]}
     # What moves have left here may be incomplete, old, or by now the newest data. A user decides whether to continue
     # with it.
     left = {name: None for engine, name in volumes.moving.leftovers if engine == first}
     volumes.moving = MovingVolumes(
         leftovers=tuple(
             [
-                msgspec.structs.replace(one, engine="", is_kept=True)
-                for one in volumes.moving.leftovers.values()
-                if one.engine == first
+                msgspec.structs.replace(leftover, engine="", is_kept=True)
+                for leftover in volumes.moving.leftovers.values()
+                if leftover.engine == first
             ]
         )
     )

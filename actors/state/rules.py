@@ -78,7 +78,7 @@ class Rules(IntEnum):
     """Hosts tell each other where the leader runs, with a message that older ones cannot read."""
     SWARM_NOTATION = 9
     """Specs can have Swarm's placeholders and constraints on `node.ip`. Nodes report the name and the platform of their
-    machine, for constraints. Services can restart with those that they depend on."""
+    machine, for constraints. Services can restart together with their dependencies."""
     VOLUMES_WAIT_FOR_BACKUPS = 9
     """A volume that may have backups and has no data waits for a restore (`volumes/missing_data.py`)."""
     PROBLEMS_HAVE_GRADES = 9
@@ -156,7 +156,7 @@ class Rules(IntEnum):
     VERSIONS_KEEP_IMAGES = 16
     """A rollback to any earlier version of a service gets the image that it had (`tables/versions.py`)."""
     CONTAINERS_ARE_LIKE_COMPOSE = 16
-    """A stack can ask for containers like those of Docker Compose (`services/like_compose.py`)."""
+    """A stack can ask for containers that behave like Docker Compose's (`services/like_compose.py`)."""
     REPLACED_DATA_IS_OUTRANKED = 16
     """A service that continues with other data on another host gets a higher rank (`volumes/ranks.py`)."""
     IMAGES_ARE_UPLOADED = 16

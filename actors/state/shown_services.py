@@ -23,7 +23,8 @@ class ShownServices:
         self._views: list[View] = []
 
     def views(self, state: ClusterState, address: Address, cluster: str, now_ms: int | None) -> list[View]:
-        index, second = state.applied_index, None if now_ms is None else now_ms // 1_000
+        index = state.applied_index
+        second = None if now_ms is None else now_ms // 1_000
         if self._basis not in ((index, None), (index, second)):
             is_settled = self._describe(state, address, cluster, now_ms)
             self._basis = index, None if is_settled else second

@@ -29,7 +29,7 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
     old, new = _parts(before), _parts(after)
     for key, (name, part) in new.items():
         if key not in old:
-            is_changed = any(part.text == one.text for other, one in old if other == key[0])
+            is_changed = any(part.text == old_part.text for other, old_part in old if other == key[0])
             what = f"{part.text} with other settings than before" if is_changed else part.text
             raise _refused(f"{name} {what}, which needs the right admin; this token lacks it")
         if part.controls_machine and not _runs_the_same(before[name], after[name]):
@@ -111,7 +111,7 @@ def _replaceable_source(spec: ServiceSpec, sources: Sequence[str]) -> str:
 
 
 def check_removal(deployed: Sequence[Service], leaving: Collection[str]) -> None:
-    """Raises Refused unless a token for their stack may remove those of these services that are `leaving`."""
+    """Raise Refused unless the stack's token may remove the services that are `leaving`."""
     for name, part in _parts(_specs(deployed)).values():
         if name in leaving and not part.is_reference:
             raise _not_removable(name, part, "this token lacks it")

@@ -18,7 +18,7 @@ from ..specs.service import ServiceSpec, wanted_runtime
 
 USUAL_PRIORITY = ServiceSpec().priority
 FIRST_FREE_PORT = 1024
-"""Ports below this are those of well-known services, such as the one for domains."""
+"""Lower ports belong to well-known services, such as HTTP and HTTPS for domains."""
 OWN_LABELS = "raftyard."
 CAPABILITIES = frozenset(
     "AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE NET_RAW SETFCAP SETGID SETPCAP SETUID "
@@ -50,7 +50,7 @@ Stack = Mapping[str, ServiceSpec]
 
 
 def admin_parts(spec: ServiceSpec, stack: Stack) -> Parts:
-    """Those of one service of a stack."""
+    """List the parts of a stack's service that only an administrator may set."""
     if wanted_runtime(spec) == "process":
         yield AdminPart("is a process of the machine", controls_machine=True)
     for field, default in _DEFAULTS.items():
@@ -130,7 +130,9 @@ def _depends_on(spec: ServiceSpec, stack: Stack) -> Parts:
 
 
 def _placement(spec: ServiceSpec, stack: Stack) -> Parts:
-    others = [one.service for one in spec.placement.affinities if one.service and one.service not in stack]
+    others = [
+        affinity.service for affinity in spec.placement.affinities if affinity.service and affinity.service not in stack
+    ]
     return (AdminPart(f"has an affinity to {name} of another stack", is_reference=True) for name in others)
 
 
@@ -154,7 +156,8 @@ def _security_opt(spec: ServiceSpec, _: Stack) -> Parts:
 
 
 def _sysctls(spec: ServiceSpec, _: Stack) -> Parts:
-    """Those of the network only concern the replica, unless it has another network than its own."""
+    """List the sysctls that need an administrator. Network sysctls only affect the replica, unless it uses the host's
+    network."""
     for name, value in spec.sysctls.items():
         if not name.startswith("net.") or spec.network_mode == "host":
             yield AdminPart(f"sets {name}", _encoded(value))
@@ -183,7 +186,7 @@ def _logging(spec: ServiceSpec, _: Stack) -> Parts:
 
 def _engine_options(spec: ServiceSpec, _: Stack) -> Parts:
     options = spec.engine_options
-    if any(one.privileged for one in options.post_start):
+    if any(hook.privileged for hook in options.post_start):
         yield AdminPart("runs a privileged command after its start", controls_machine=True)
     if any(hook.privileged for hook in options.pre_stop):
         yield AdminPart("runs a privileged command before its stop", controls_machine=True)
@@ -202,8 +205,8 @@ def _engine_options(spec: ServiceSpec, _: Stack) -> Parts:
 def _backups(spec: ServiceSpec, _: Stack) -> Parts:
     """They depend on the mount, too: another kind of volume would not be backed up."""
     for backup in spec.backups:
-        mounts = [one for one in spec.volumes if one.source == backup.volume]
-        kinds = sorted({(one.type, one.exact_name, one.anywhere) for one in mounts})
+        mounts = [mount for mount in spec.volumes if mount.source == backup.volume]
+        kinds = sorted({(mount.type, mount.exact_name, mount.anywhere) for mount in mounts})
         yield AdminPart(f"has backups of {backup.volume}", _encoded((backup, kinds)), is_of_stack=not backup.before)
 
 
@@ -217,7 +220,7 @@ FREE = frozenset(
         *("secrets", "configs", "extra_hosts", "dns", "healthcheck", "stop_signal", "stop_grace_period_s"),
         *("init", "read_only", "tty", "stdin_open", "cap_drop", "expose"),
         "pre_start_of",  # It only counts within the stack.
-        # Only those that no other stack has (ownership.py), with the guards of administrators (domain_guards.py).
+        # Only domains that no other stack has (ownership.py), with administrators' guards (domain_guards.py).
         "domains",
     }
 )

@@ -1,5 +1,5 @@
 """The passwords and allowed addresses of domains. Tokens for single stacks may set their own, but cannot change or
-remove those of an administrator."""
+remove an administrator's."""
 
 from __future__ import annotations
 

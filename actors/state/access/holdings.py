@@ -12,8 +12,10 @@ from ..specs.service import ServiceSpec
 
 
 class Holding(NamedTuple):
-    """kind: `volume`, `network`, `port` or `domain`. is_exact: the name is used as it was written, without those of the
-    stack and the cluster."""
+    """A name that a stack holds.
+
+    kind: `volume`, `network`, `port` or `domain`. is_exact: the name is used as written, without the stack's or the
+    cluster's prefix."""
 
     kind: str
     name: str
@@ -30,7 +32,9 @@ def names_of(spec: ServiceSpec, stack: str) -> list[Holding]:
     if not spec.networks and stack and not spec.network_mode:
         return [*found, Holding("network", f"{stack}_default")]
     networks = spec.networks.items()
-    return found + [Holding("network", name_in_stack(one, name, stack), is_exact(one)) for name, one in networks]
+    return found + [
+        Holding("network", name_in_stack(network, name, stack), is_exact(network)) for name, network in networks
+    ]
 
 
 def addresses_of(spec: ServiceSpec) -> list[Holding]:
@@ -48,8 +52,8 @@ class Taken:
     """Holdings, of which it can be asked whether one has anything in common with another."""
 
     def __init__(self, holdings: Iterable[Holding]) -> None:
-        self._all = {(one.kind, one.name): one for one in holdings}
-        self._patterns = [one for one in self._all.values() if _is_pattern(one)]
+        self._all = {(holding.kind, holding.name): holding for holding in holdings}
+        self._patterns = [holding for holding in self._all.values() if _is_pattern(holding)]
 
     def __contains__(self, one: Holding) -> bool:
         if (one.kind, one.name) in self._all or any(_covers(pattern, one) for pattern in self._patterns):

@@ -18,18 +18,18 @@ def held_by_others(tables: ClusterTables, command: PutStack) -> Holding | None:
     """The first thing in a deployment that another service uses, or whose name fits a stack with a longer name."""
     stack = command.name
     others = [service for service in tables.services if service.stack != stack]
-    taken = {str(one) for other in others for one in names_of(other.spec, other.stack)}
-    own = {str(one) for service in tables.services.of_stack(stack) for one in names_of(service.spec, stack)}
+    taken = {str(holding) for other in others for holding in names_of(other.spec, other.stack)}
+    own = {str(holding) for service in tables.services.of_stack(stack) for holding in names_of(service.spec, stack)}
     stacks = *[other.stack for other in others], *_with_volumes(tables)
     similar = tuple([f"{other}_" for other in stacks if other.startswith(f"{stack}_")])
-    addresses = Taken([one for other in others for one in addresses_of(other.spec)])
+    addresses = Taken([address for other in others for address in addresses_of(other.spec)])
     for _, spec in command.services:
-        for one in names_of(spec, stack):
-            if str(one) in taken or (str(one) not in own and one.name.startswith(similar)):
-                return one
-        for one in addresses_of(spec):
-            if one in addresses:
-                return one
+        for holding in names_of(spec, stack):
+            if str(holding) in taken or (str(holding) not in own and holding.name.startswith(similar)):
+                return holding
+        for address in addresses_of(spec):
+            if address in addresses:
+                return address
     return None
 
 

@@ -79,17 +79,19 @@ def _held_by_others(tables: ClusterTables, command: c.PutStack) -> Holding | Non
     """The first thing that a deployment adds to its stack although it exists already, or although a stack with a
     longer name may need it. Others are only examined if anything is added, and then once."""
     stack, specs = command.name, [spec for _, spec in command.services]
-    own = {one for service in tables.services.of_stack(stack) for one in addresses_of(service.spec)}
-    addresses = [one for spec in specs for one in addresses_of(spec) if one not in own]
+    own = {address for service in tables.services.of_stack(stack) for address in addresses_of(service.spec)}
+    addresses = [address for spec in specs for address in addresses_of(spec) if address not in own]
     names = owners.new_names(tables, stack, specs)
     if not names and not addresses:
         return None
     others = [service for service in tables.services if service.stack != stack]
-    unlisted = [Holding(one.kind, one.name) for one in tables.owners.values() if one.has_driver]
-    taken = Taken([*owners.existing(tables), *unlisted, *[one for other in others for one in addresses_of(other.spec)]])
+    unlisted = [Holding(owner.kind, owner.name) for owner in tables.owners.values() if owner.has_driver]
+    taken = Taken(
+        [*owners.existing(tables), *unlisted, *[address for other in others for address in addresses_of(other.spec)]]
+    )
     similar = tuple([f"{other.stack}_" for other in others if other.stack.startswith(f"{stack}_")])
-    found = [one for one in names if one in taken or one.name.startswith(similar)]
-    return next(iter(found + [one for one in addresses if one in taken]), None)
+    found = [holding for holding in names if holding in taken or holding.name.startswith(similar)]
+    return next(iter(found + [address for address in addresses if address in taken]), None)
 
 
 def _refused(what: str) -> Refused:

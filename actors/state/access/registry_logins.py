@@ -15,7 +15,7 @@ MOST_LOGINS = 100
 def store(tables: ClusterTables, change: Change, command: c.StoreLogin) -> Outcome:
     """The login takes the place of an earlier one for the same registry."""
     new = replace(command.login, index=change.index)
-    others = [one for one in tables.logins if one.registry != new.registry]
+    others = [login for login in tables.logins if login.registry != new.registry]
     if len(others) >= MOST_LOGINS:
         raise Refused("exists", f"there are logins for {MOST_LOGINS} registries, which is the maximum; remove some")
     tables.logins = tuple(sorted([*others, new], key=lambda one: one.registry))
@@ -25,7 +25,7 @@ def store(tables: ClusterTables, change: Change, command: c.StoreLogin) -> Outco
 
 def remove(tables: ClusterTables, change: Change, command: c.RemoveLogin) -> Outcome:
     """Hosts then only have their own logins."""
-    rest = tuple([one for one in tables.logins if one.registry != command.registry])
+    rest = tuple([login for login in tables.logins if login.registry != command.registry])
     if rest == tables.logins:
         raise Refused("unknown-registry", f"there is no login for {command.registry}")
     tables.logins = rest

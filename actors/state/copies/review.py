@@ -32,7 +32,9 @@ def review_pools(tables: ClusterTables, change: Change) -> None:
 def find_held(volumes: VolumeTable) -> dict[str, str]:
     """Find the volumes whose replicas wait for a pool, each with a phrase that follows "it is"."""
     held: dict[str, str] = {}
-    for pool in volumes.pools.values() if volumes.awaits_answers else ():
+    if not volumes.awaits_answers:
+        return held
+    for pool in volumes.pools.values():
         new = [name for name in pool.entering if not volumes.copies(name) and name not in volumes.without_data]
         held |= dict.fromkeys([*new, *pool.converting], "being prepared for copies")
         held |= {name: "being made an ordinary volume" for name in pool.converting if name in pool.volumes}
@@ -49,7 +51,10 @@ def with_source(pool: Pool, engine: str, epoch: int, handed_over: int = 0) -> Po
     others = [replace(target, heir_since=0, handed_over=0) for target in pool.targets if target.engine != engine]
     targets = *others, Target(engine=pool.source, has_copy=True, handed_over=handed_over)
     if pool.takeovers:
-        known = [replace(one, has_returned=one.has_returned or one.former_engine == engine) for one in pool.takeovers]
+        known = [
+            replace(takeover, has_returned=takeover.has_returned or takeover.former_engine == engine)
+            for takeover in pool.takeovers
+        ]
         pool = replace(pool, takeover=known[-1], earlier_takeovers=tuple(known[:-1]))
     ended = replace(pool, successor=None, is_chosen=False, converting=(), handover=None)
     return replace(ended, source=engine, epoch=epoch, targets=targets)
@@ -75,7 +80,7 @@ def _follow_services(tables: ClusterTables, pool: Pool) -> Pool:
     taken = [name for other in others for name in (*other.wanted, *other.volumes)]
     taken += [database.volume for database in tables.databases.values()]
     wanted = sorted({*pool.volumes, *names}.difference(taken)) if count > 1 else []
-    users = [one.name for one in tables.services if any(name in pool.volumes for name in one.volumes)]
+    users = [service.name for service in tables.services if any(name in pool.volumes for name in service.volumes)]
     users += [tables.services.all[number].name for number in tasks_with(tables, *pool.volumes).service_numbers()]
     return replace(pool, count=count, wanted=tuple(wanted), services=tuple(sorted(set(users))))
 

@@ -72,7 +72,8 @@ def survey_pool(tables: ClusterTables, pool: Pool, workers: Collection[str]) -> 
         move_target=None if move is None else move.target,
         is_restart_announced=any(node.is_restarting for node in at_source),
         job_ended_ms=find_last_end_ms(tables.services, pool.stack),
-        is_drained=bool(at_source) and all(one.availability == "drain" and not one.moves_volumes for one in at_source),
+        is_drained=bool(at_source)
+        and all(record.availability == "drain" and not record.moves_volumes for record in at_source),
         is_busy=bool(pool.converting) or _is_busy(tables, pool.volumes),
         has_tasks=pool.handover is not None and bool(tasks_with(tables, *pool.volumes)),
         knows_handovers=tables.rules >= Rules.STACKS_ARE_HANDED_OVER,
@@ -84,9 +85,10 @@ def _survey_host(tables: ClusterTables, pool: Pool, node: NodeRecord) -> PoolHos
     own = [name for name in names if engine in volumes.copies(name)]
     # Replicas that run there already have their room.
     obstacle = why_not_there(tables, tuple([name for name in names if name not in own]), node)
-    for name in pool.volumes if engine != pool.source else ():
-        if name in own or volumes.moving.has_leftover(engine, name):
-            obstacle = obstacle or f"{node.name} has another volume with the name {name}"
+    if engine != pool.source:
+        for name in pool.volumes:
+            if name in own or volumes.moving.has_leftover(engine, name):
+                obstacle = obstacle or f"{node.name} has another volume with the name {name}"
     return PoolHost(node.name, tables.nodes.is_reachable(engine), bool(own), obstacle)
 
 

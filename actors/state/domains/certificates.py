@@ -14,10 +14,10 @@ def store(tables: ClusterTables, change: Change, command: c.StoreCertificate) ->
     """Refused if it should replace another one than the current. Two hosts may have obtained one at the same time."""
     new = command.certificate
     key = new.source, new.name
-    current = next((one for one in tables.certificates if (one.source, one.name) == key), None)
+    current = next((stored for stored in tables.certificates if (stored.source, stored.name) == key), None)
     if command.replaces is not None and command.replaces != ("" if current is None else current.digest):
         raise Refused("exists", f"there is another certificate for {new.name}; use that one")
-    others = [one for one in tables.certificates if one is not current]
+    others = [stored for stored in tables.certificates if stored is not current]
     if len(others) >= MOST_CERTIFICATES:
         raise Refused("exists", f"there are {MOST_CERTIFICATES} certificates, which is the maximum; remove some")
     tables.certificates = tuple(sorted([*others, new], key=lambda one: (one.name, one.source)))
@@ -28,10 +28,10 @@ def store(tables: ClusterTables, change: Change, command: c.StoreCertificate) ->
 
 def remove(tables: ClusterTables, change: Change, command: c.RemoveCertificates) -> Outcome:
     """Domains then use another certificate, or get a new one."""
-    gone = [one for one in tables.certificates if one.digest in command.digests]
-    tables.certificates = tuple([one for one in tables.certificates if one not in gone])
-    for one in gone:
-        change.emit("certificate-removed", domain=one.name, source=one.source)
+    gone = [stored for stored in tables.certificates if stored.digest in command.digests]
+    tables.certificates = tuple([stored for stored in tables.certificates if stored not in gone])
+    for certificate in gone:
+        change.emit("certificate-removed", domain=certificate.name, source=certificate.source)
     return Outcome()
 
 

@@ -150,7 +150,8 @@ def update_node(tables: ClusterTables, change: Change, command: c.UpdateNode) ->
 
 
 def _list_displaced(tables: ClusterTables, record: NodeRecord) -> tuple[tuple[str, int], ...]:
-    """List the services whose successors a drain waits for. A drain that is repeated keeps those that have left."""
+    """List the services whose successors a drain waits for. A repeated drain still lists the services that have left
+    the node."""
     if tables.rules < Rules.DRAINS_ARE_RECORDED:
         return ()
     displaced = dict(record.displaced)

@@ -34,7 +34,7 @@ class HostShare(msgspec.Struct, frozen=True, kw_only=True):
     key: str = ""
     """See `ClaimAddresses`."""
     networks: tuple[str, ...] = ()
-    """Those that exist on this host."""
+    """The networks that exist on this host."""
     engine: str = ""
     address: str = ""
     """For both, see `ClaimAddresses`."""

@@ -51,7 +51,9 @@ def _adopt_stack(tables: ClusterTables, stack: str) -> ReleaseHistory:
 def _adopt_deployment(tables: ClusterTables, history: ReleaseHistory, deployment: PreviousDeployment) -> None:
     versions = {definition.name: _describe_definition(tables, definition) for definition in deployment.services}
     if _add_release(tables, history, versions):
-        withdrawn = {one.name: one.withdrawn_volumes for one in deployment.services if one.withdrawn_volumes}
+        withdrawn = {
+            service.name: service.withdrawn_volumes for service in deployment.services if service.withdrawn_volumes
+        }
         history.releases[-1] = replace(
             history.releases[-1],
             document=deployment.document,

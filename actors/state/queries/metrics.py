@@ -13,7 +13,7 @@ _PLACED = tuple([state for state in TaskState if TaskState.ASSIGNED <= state <= 
 
 
 class ServiceCounts(NamedTuple):
-    """How many replicas of a service should run, without those that have completed their task, and how many do."""
+    """How many replicas of a service should run, and how many do. Completed replicas of a job do not count."""
 
     name: str
     wanted: int
@@ -38,6 +38,7 @@ def cluster_counts(tables: ClusterTables) -> ClusterCounts:
         "replicas": {"pending": sum([service.pending for service in services])}
         | {state.name.lower(): placed[state] for state in _PLACED},
         "services": [
-            ServiceCounts(one.name, one.replicas - one.completed, tables.running.get(one.number, 0)) for one in services
+            ServiceCounts(service.name, service.replicas - service.completed, tables.running.get(service.number, 0))
+            for service in services
         ],
     }

@@ -72,7 +72,7 @@ class NodeQueries(TaskQueries):
         table, services = self._tables.nodes, self._tables.services.all
 
         def has_other(node: NodeRecord) -> bool:
-            specs = [services[one].spec for one in self.tasks_on(node.name).service_numbers()]
+            specs = [services[number].spec for number in self.tasks_on(node.name).service_numbers()]
             return any(spec.mode != "global" and not spec.standbys for spec in specs)
 
         return table.only([node.number for node in table.among(nodes) if has_other(node)])
@@ -93,13 +93,13 @@ class NodeQueries(TaskQueries):
         number = self._tables.nodes.number(node)
         if number is None:
             return ()
-        services = [self._tables.services.all[one] for one in self.tasks_on(node).service_numbers()]
+        services = [self._tables.services.all[number] for number in self.tasks_on(node).service_numbers()]
         is_real = bool(self._tables.nodes.is_real[number])
         return tuple(
             [
-                (one.name, one.demand_ms)
-                for one in services
-                if one.spec.simulate.has_load or (is_real and wanted_runtime(one.spec) != "simulated")
+                (service.name, service.demand_ms)
+                for service in services
+                if service.spec.simulate.has_load or (is_real and wanted_runtime(service.spec) != "simulated")
             ]
         )
 

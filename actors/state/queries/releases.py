@@ -28,7 +28,7 @@ class ReleaseQueries:
     _tables: ClusterTables
 
     def read_releases(self, stack: str, service: str = "") -> reading.Timeline:
-        """Read the releases of a stack, or those of a service that exists."""
+        """Read the releases of a stack, or of an existing service."""
         if service:
             return reading.read_service(self._tables, self._tables.services.known(service))
         return reading.read_stack(self._tables, stack)

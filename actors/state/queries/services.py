@@ -149,7 +149,8 @@ class ServiceQueries:
         return exit_history.newest(b"" if found is None else found.history, limit)
 
     def repeated_ends(self, service: str, times: int) -> tuple[Past, ...]:
-        """Those since the current template, in slots where this many have ended, oldest first."""
+        """The tasks of the current template that have ended, oldest first. Only slots with at least `times` of them
+        count."""
         found = self._tables.services.find(service)
         return () if found is None else exit_history.repeated(found.history, found.template, times)
 
@@ -368,12 +369,12 @@ class ServiceQueries:
         return None if found is None else find_delay(found, self._tables, now_ms)
 
     def why_waiting(self, service: str, now_ms: int | None = None) -> str:
-        """The same in a sentence, if replicas are pending. Otherwise empty."""
+        """Say in a sentence why replicas are pending. Empty if none is."""
         found = self._tables.services.find(service)
         return "" if found is None or not found.pending else str(find_delay(found, self._tables, now_ms))
 
     def why_not_running(self, service: str, now_ms: int | None = None) -> str:
-        """The same in a sentence, if no replica is pending. Otherwise empty."""
+        """Say in a sentence why replicas do not run although none is pending. Empty if some are pending."""
         found = self._tables.services.find(service)
         return "" if found is None or found.pending else str(find_delay(found, self._tables, now_ms) or "")
 

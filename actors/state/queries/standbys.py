@@ -25,7 +25,7 @@ def placed_database(volumes: VolumeTable, service: str) -> Database | None:
 
 
 def obstacles(database: Database, tables: ClusterTables) -> Iterator[tuple[int, Cause]]:
-    """(member, why no node takes it) of those that should run, and cannot."""
+    """Yield (member, why no node takes it) for each member that should run, but cannot."""
     nodes, volumes, service = tables.nodes, tables.volumes, tables.services.known(database.service)
     if not service.pending:
         return
@@ -35,7 +35,7 @@ def obstacles(database: Database, tables: ClusterTables) -> Iterator[tuple[int, 
         if not places:
             yield slot - 1, NoOtherHost()
         elif all(map(filters.first_failed, places)):
-            node = next((one for one in places if one.status == "ready"), places[0])
+            node = next((place for place in places if place.status == "ready"), places[0])
             match filters.first_failed(node):
                 case Filter(kind="down" | "draining" | "paused" as state):
                     yield slot - 1, NodeAway(node=node.name, state=state)

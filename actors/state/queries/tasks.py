@@ -53,8 +53,8 @@ class TaskQueries:
         return self._task_records(self.tasks_on(node))
 
     def task_states(self, node: str | None = None) -> tuple[Ints, Ints, Ints]:
-        """int64[tasks]: IDs, observed and desired states of all tasks that have not ended, or of those of a node, by
-        ID. These are copies, for checkers."""
+        """int64[tasks]: the IDs, observed states and desired states of all unfinished tasks, or only of one node's,
+        sorted by ID. The arrays are copies, for checkers."""
         tasks = self._tables.tasks.all() if node is None else self.tasks_on(node)
         return tasks.ids, tasks.states, tasks.desired_states
 
@@ -127,14 +127,14 @@ class TaskQueries:
     def with_notices(self) -> frozenset[int]:
         """The numbers of the services to whose replicas the notices of all nodes refer."""
         tables = self._tables
-        tasks = [tables.desired_task(one.notice.task) for told in tables.notices.values() for one in told]
+        tasks = [tables.desired_task(stored.notice.task) for told in tables.notices.values() for stored in told]
         return frozenset([task.service for task in tasks if task is not None])
 
     def notices(self, node: str) -> tuple[Notice, ...]:
         """What a node has reported about replicas that have not ended."""
         record = self._tables.nodes.find(node)
         stored = () if record is None else self._tables.notices.get(record.number, ())
-        return tuple([one.notice for one in stored])
+        return tuple([entry.notice for entry in stored])
 
     def has_refused(self) -> bool:
         """Whether a replica could not be started, and will be tried again when its node restarts."""

@@ -119,7 +119,7 @@ class VolumeQueries:
     def runtime_with(self, volume: str) -> str:
         """The runtime of the replicas that mount a volume. Empty if no service does."""
         services = self._tables.services
-        return next((wanted_runtime(one.spec) for one in services if is_among(volume, one.volumes)), "")
+        return next((wanted_runtime(service.spec) for service in services if is_among(volume, service.volumes)), "")
 
     def drained(self) -> Iterator[tuple[str, str] | None]:
         """The volumes that have to leave draining nodes, and where each of them should go. None for one that cannot

@@ -170,7 +170,9 @@ def _last_exit(service: Service, *, is_recorded: bool = False) -> str:
         line = event  # What follows is the output of a health check.
     else:
         line = find_error_line(output)
-    return f"{how}: {line}" if line else how if last.code is not None else ""
+    if line:
+        return f"{how}: {line}"
+    return "" if last.code is None else how
 
 
 def _last_error(service: Service) -> str:
@@ -219,8 +221,8 @@ def _why_no_node(service: Service, tables: ClusterTables, *, is_recorded: bool) 
 
 
 class Explanation(msgspec.Struct, frozen=True, kw_only=True):
-    """`summary` counts nodes by the reason why they cannot take a replica. `nodes` contains the reason of each node,
-    or of those that joined first. If replicas do not wait for a node, `summary` says what they wait for, and `nodes`
+    """`summary` counts nodes by the reason why they cannot take a replica. `nodes` contains the reason of each node, or
+    of the nodes that joined first. If replicas do not wait for a node, `summary` says what they wait for, and `nodes`
     is empty."""
 
     pending: Pending
@@ -334,7 +336,7 @@ def _summary(filters: NodeFilters) -> str:
 
 
 def _all_nodes(filters: NodeFilters) -> NodeCounts:
-    """The number of nodes for each reason, including those that have room."""
+    """The number of nodes for each reason, including the nodes that have room."""
     return NodeCounts(filters.counts() | ({Filter("passed"): filters.passed} if filters.passed else {}))
 
 

@@ -53,10 +53,12 @@ def _keep_letter(character: str) -> str:
 def settle_names(
     call: ServiceCall, derived: Collection[str], tables: ClusterTables, waiting: Iterable[ServiceCall]
 ) -> ServiceCall:
-    """Direct the requests with `derived` names to the services that have their descriptions, and away from those that
-    have others. The services of `waiting` calls count as existing."""
+    """Point each request with a `derived` name at the service that has its description, and away from services with
+    other descriptions. The services of `waiting` calls count as existing."""
     described = {service.name: service.spec.description for service in tables.services}
-    described |= {one.name: one.description for other in waiting for one in other.services if one.description}
+    described |= {
+        request.name: request.description for other in waiting for request in other.services if request.description
+    }
     return _rename_services(call, derived, lambda request: _choose_name(request, described))
 
 

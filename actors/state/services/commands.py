@@ -400,7 +400,7 @@ def finish_change(tables: ClusterTables, change: Change, service: Service) -> No
         tables.forget_templates(service)
     tables.suspect((service.number,))
     tables.services.settle(service)
-    # The number of a global service follows from its nodes, and that of a cron service from its run.
+    # A global service gets its number of replicas from its nodes, and a cron service from its run.
     wanted = service.spec.replicas if service.spec.autoscale is None else service.replicas
     change.emit("service-set", service=service.name, replicas=wanted, version=service.version)
 

@@ -28,9 +28,16 @@ def with_copies_of(spec: ServiceSpec, service: Service) -> ServiceSpec:
 
 def check_copied_once(tables: ClusterTables, stack: str, specs: Mapping[str, ServiceSpec]) -> None:
     """Raise Refused if these services would copy a volume that another stack copies."""
-    copied = {one for name, spec in specs.items() if spec.copies > 1 for one in volumes_of(spec, Owner(name, stack))}
-    for other in tables.services if copied else ():
-        if other.stack != stack and other.spec.copies > 1:
-            for volume in [volume for volume in other.volumes if volume in copied]:
+    copied: set[str] = set()
+    for name, spec in specs.items():
+        if spec.copies > 1:
+            copied.update(volumes_of(spec, Owner(name, stack)))
+    if not copied:
+        return
+    for other in tables.services:
+        if other.stack == stack or other.spec.copies <= 1:
+            continue
+        for volume in other.volumes:
+            if volume in copied:
                 why = f"{volume} is already copied with the stack {other.stack}"
                 raise Refused("invalid", f"{why}; put the services that share it into one stack")

@@ -42,7 +42,7 @@ def run_due(tables: ClusterTables, change: Change, command: c.RunDue) -> Outcome
 
 
 def run_now(tables: ClusterTables, change: Change, command: c.RunNow) -> Outcome:
-    """A user requests a run in addition to those of the schedule."""
+    """Start an extra run at a user's request, outside the schedule."""
     service = tables.services.known(command.name)
     if command.version is not None and command.version != service.version:
         reason = f"{command.name} is at version {service.version}, not {command.version}"

@@ -115,7 +115,7 @@ def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]
     jobs = _not_so([(name, "completed") for name in jobs_under_way(service, tables.services)], tables)
     is_updating = service.update is not None and service.update.state == "updating"
     others = [tables.services.find(name) for name in service.spec.restarts_with if is_updating]
-    awaited = [one.name for one in others if one and one.update and one.update.is_active]
+    awaited = [other.name for other in others if other and other.update and other.update.is_active]
     if is_updating and has_docker_networks(service.spec):
         # Names lead to containers there, so a program that resolves them once has to start after their replacement.
         awaited += [name for name in service.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]

@@ -11,11 +11,13 @@ from .commands import restart
 
 
 def restart_after(tables: ClusterTables, change: Change, updated: Collection[Service]) -> None:
-    """The updates of these services have just completed. A service with an update of its own has waited for that, and
-    replaces its replicas anyway."""
+    """Restart the dependents of services whose updates have just completed. A dependent with an update of its own is
+    skipped: it has waited for them, and replaces its replicas anyway."""
+    if not updated:
+        return
     names = [service.name for service in updated]
     in_place = all(service.template in service.restarted_templates for service in updated)
-    for service in tables.services if names else ():
+    for service in tables.services:
         has_update = service.update is not None and service.update.completed_ms is None
         is_concerned = any(name in names for name in service.spec.restarts_with)
         if is_concerned and service.placed + service.lost and not (has_update or service.spec.is_job):

@@ -1,5 +1,5 @@
-"""Gives an update a second chance on another host if its failure may be that of a host, such as a disk that has just
-filled.
+"""Gives an update a second chance on another host if the host may have caused its failure, for example with a full
+disk.
 
 An update suspects at most one host, which then gets its replicas last. Whatever fails after that is the release's
 fault. A crash is only excused if something points to the host, because a bad version would get visitors twice.
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 def excuse_failures(tables: ClusterTables, service: Service, failed: Tasks) -> None:
-    """Turn those of these early failures that a host may have caused into interruptions, which start again at once."""
+    """Treat early failures that a host may have caused as interruptions, so that their replicas start again at once."""
     if not _has_second_chances(tables, service):
         return
     new = failed.of_version(service.template).on(tables.nodes.is_real).at_least(TaskState.FAILED)

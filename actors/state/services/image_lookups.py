@@ -161,11 +161,12 @@ def _question(service: Service, lookup: Lookup, services: Iterable[Service]) -> 
     spec, pinned = service.spec, service.next_image
     # A machine that lacks the name would pull it, although no registry has a build.
     is_build = bool(spec.force_update) and pinned.startswith("sha256:") and spec.pull_policy == "missing"
-    asked = ServiceSpec(
-        image=spec.image,
-        pull_policy="always" if lookup.pulls else "never" if is_build else spec.pull_policy,
-        engine_options=spec.engine_options,
-    )
+    pull_policy = spec.pull_policy
+    if lookup.pulls:
+        pull_policy = "always"
+    elif is_build:
+        pull_policy = "never"
+    asked = ServiceSpec(image=spec.image, pull_policy=pull_policy, engine_options=spec.engine_options)
     template = Template(
         service=service.name,
         number=service.number,

@@ -22,8 +22,8 @@ from .stopping import start_replicas, stop_replicas
 def leave_docker_networks(
     tables: ClusterTables, change: Change, services: Sequence[Service], command: c.PutStack
 ) -> None:
-    """Restart the `services` of a stack if this completed deployment ends its networks, also those that it omits. Jobs
-    that run may finish."""
+    """Restart the `services` of a stack if this completed deployment ends its Docker networks. That includes services
+    which the deployment omits. Running jobs may finish."""
     if any(has_docker_networks(spec) for _, spec in command.services):
         return
     networking = tables.networking.get(command.name)

@@ -1,4 +1,4 @@
-"""Stacks whose containers are like those of Docker Compose: which of them are kept, stay stopped, and have host names.
+"""Stacks whose containers behave like Docker Compose's: which containers are kept, stay stopped, and have host names.
 
 Every start is still a new task. It takes over the container of the previous one in its slot, on its host
 (`replicas/engine/kept_containers.py`). `docs/decisions/like-compose.md` has the reasons.

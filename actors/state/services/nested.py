@@ -86,8 +86,8 @@ def records(tables: ClusterTables) -> tuple[NestedRecord, ...]:
 
 
 def _offered(service: Service, needs: Needs) -> Needs:
-    """The resources of the node: those that its replica reserved, or fewer slots if the spec says so. For devices,
-    their number."""
+    """The resources that a nested node offers: what its replica has reserved, or fewer slots if the spec says so.
+    Devices are given as a count."""
     cluster = service.spec.cluster or NestedCluster()
     more = {name: units for name, units in needs.more if not name.startswith(DEVICE)}
     gpus = more.get(GPUS, 0) + len(held(needs))

@@ -27,7 +27,7 @@ from .starts import evidence
 CRASHES = 3
 """After so many crashes of a replica, the status also says that it keeps crashing."""
 LASTING_FACTOR = 3
-"""A replica has lasted if it has run this many times as long as those that crashed, within the following bounds."""
+"""A replica has lasted if it has run this many times as long as the crashed ones, within the following bounds."""
 MIN_LASTING_MS = 10_000
 MAX_LASTING_MS = 300_000
 

@@ -97,9 +97,10 @@ def expire_removals(tables: ClusterTables, change: Change) -> list[str]:
         elif removed.until_ms <= tables.clock_ms:
             expired.append(name)
     for name in dict.fromkeys(expired):
-        for volume in _kept_volumes(tables, name) if name in with_data else ():
-            del tables.volumes.places[volume]
-            change.emit("volume-expired", volume=volume, service=name)
+        if name in with_data:
+            for volume in _kept_volumes(tables, name):
+                del tables.volumes.places[volume]
+                change.emit("volume-expired", volume=volume, service=name)
         del tables.removed[name]
     return expired
 

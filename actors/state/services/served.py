@@ -65,7 +65,8 @@ def remember_if_served(tables: ClusterTables, service: Service) -> None:
 
 
 def list_proven(updated: Iterable[Service]) -> list[Service]:
-    """Select the services whose complete update shows that they serve. That of a job says nothing about its result."""
+    """Select the services whose completed update proves that they serve. A job's update says nothing about its
+    result."""
     return [
         service
         for service in updated

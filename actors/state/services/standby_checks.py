@@ -34,11 +34,13 @@ def check_standbys(
             why = f"the last primary of {name} has lost its data, so it would start empty without its standbys"
             other = f"continue with one copy: raftyard volume use {before.volume} NODE --accept-loss"
             raise Refused("busy", f"{why}; wait until one of them is the primary, or {other}")
-    others = [one for one in tables.services if one.name not in specs and one.name not in leaving]
-    others = [one for one in others if not is_temporary(one.spec)]
-    mounted = {one.name: one.volumes for one in others}
+    others = [other for other in tables.services if other.name not in specs and other.name not in leaving]
+    others = [other for other in others if not is_temporary(other.spec)]
+    mounted = {other.name: other.volumes for other in others}
     mounted |= {name: volumes_of(spec, Owner(name, stack)) for name, spec in specs.items()}
-    with_standbys = [one.name for one in others if one.spec.standbys] + [one for one in specs if specs[one].standbys]
+    with_standbys = [other.name for other in others if other.spec.standbys] + [
+        name for name in specs if specs[name].standbys
+    ]
     for database in with_standbys:
         [volume] = mounted[database]
         for name in [name for name in mounted if name != database and volume in mounted[name]]:

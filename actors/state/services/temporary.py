@@ -1,4 +1,5 @@
-"""Services for a single command of a user: one replica like those of another service, which serves no clients."""
+"""Services that run a single command for a user. Each has one replica, which is set up like another service's replicas,
+but serves no clients."""
 
 from __future__ import annotations
 

@@ -294,11 +294,10 @@ def _is_on_trial(service: Service) -> bool:
 
 
 def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
-    """Whether all desired replicas are running with the new template, and have been monitored for long enough.
+    """Whether all desired replicas run the new template, and have been monitored for long enough.
 
-    Those on nodes that are down are replaced when these return, and those of a global service on paused nodes when
-    these are active again.
-    """
+    Replicas on nodes that are down do not delay this, and are replaced when their nodes return. The same goes for a
+    global service's replicas on paused nodes."""
     if service.update is None or not service.update.is_active:
         return False
     nodes, monitor_ms = tables.nodes, monitored_ms(policy_of(service))

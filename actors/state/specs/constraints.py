@@ -30,7 +30,7 @@ _WITH_ALIASES = ("node.hostname", "node.platform.arch")
 _OR = " or "
 """Separates the names in their values."""
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
-"""Swarm uses the kernel's names, and images those of Go."""
+"""Swarm uses the kernel's names for architectures, and images use Go's."""
 _SPELLING = re.compile(r"\s*(?:(?P<labels>(?:node|engine)\.labels\.)|node\.[\w.]+)", re.ASCII | re.IGNORECASE)
 HINT = (
     'for example "node.labels.zone == a"; the operators are ==, !=, <, <=, >, >=, in (a, b), not in (a, b), is set and '
@@ -84,8 +84,8 @@ class Constraint(msgspec.Struct, frozen=True):
 
 
 def respelled(rule: str) -> str:
-    """A constraint or preference with the usual name of its attribute. Swarm ignores their case, except in the names of
-    labels. Labels of engines are those of their nodes."""
+    """Give the attribute in a constraint or preference its usual spelling. Swarm ignores case, except in the names of
+    labels. An engine's labels count as its node's labels."""
     found = _SPELLING.match(rule)
     return rule if found is None else (LABELS if found["labels"] else found[0].lower()) + rule[found.end() :]
 
@@ -95,8 +95,9 @@ def read(rule: str) -> Constraint:
     if len(rule) > LONGEST:
         raise ValueError(f"{rule[:80]!r}... has {len(rule)} characters; a constraint has at most {LONGEST}")
     parsed = parse(rule)
-    for subnet in parsed.values if parsed.attribute == "node.ip" else ():
-        ip_network(subnet, strict=False)
+    if parsed.attribute == "node.ip":
+        for subnet in parsed.values:
+            ip_network(subnet, strict=False)
     if parsed.operator in _LISTS:
         found = _taken_apart(rule)
         assert found is not None, "a rule was parsed that is none"
@@ -152,7 +153,7 @@ def value_of(
     ip: str = "",
     machine: Machine | None = None,
 ) -> str:
-    """The attribute of a node. Empty if it is not set. A platform that was declared wins over that of its machine."""
+    """The value of a node's attribute, or empty if it is not set. A declared platform wins over the machine's own."""
     machine = machine or Machine()
     if attribute.startswith(LABELS):
         return labels.get(attribute[len(LABELS) :], "")

@@ -88,8 +88,8 @@ class MountedFile(_Part, frozen=True, kw_only=True):
 
 
 class Subnet(_Part, frozen=True, kw_only=True):
-    """The addresses of a network, such as `10.5.0.0/24`. Replicas get theirs from `ip_range`, if it is given, but none
-    of `aux_addresses`: those of other machines, by name."""
+    """The addresses of a network, such as `10.5.0.0/24`. Replicas get theirs from `ip_range`, if it is given.
+    `aux_addresses` are reserved for other machines, by name."""
 
     subnet: str
     gateway: str = ""
@@ -158,10 +158,10 @@ class EngineOptions(_Part, frozen=True, kw_only=True):
     """Settings of the container engine that few services need, with their names in Compose.
 
     platform: the variant of the image to pull, such as `linux/arm64`. runtime: the program that runs the container,
-    such as `nvidia`. cpuset: the processors that it may use, such as `0-3`. cgroup, userns_mode and uts: `host`
-    shares that namespace with the machine. unset_env: variables of the image that are removed. post_start: commands
-    that run in the container after its start, one after the other. endpoint_mode: whether the name of the service
-    leads to an address of the service (`vip`), or to those of all its replicas (`dnsrr`). pre_stop: commands that run
+    such as `nvidia`. cpuset: the processors that it may use, such as `0-3`. cgroup, userns_mode and uts: `host` shares
+    that namespace with the machine. unset_env: variables of the image that are removed. post_start: commands that run
+    in the container after its start, one after the other. endpoint_mode: whether the name of the service leads to an
+    address of the service (`vip`), or to the addresses of all its replicas (`dnsrr`). pre_stop: commands that run
     before the stop signal. ipc_of, pid_of: `service:NAME` or `container:NAME`, whose namespace the container shares.
     """
 
@@ -207,7 +207,7 @@ class Logging(_Part, frozen=True, kw_only=True):
 
 
 def is_exact(part: Mount | Network) -> bool:
-    """Whether its name on the engine is the given one, without that of the stack."""
+    """Whether the engine uses the name as it is given, without the stack's prefix."""
     return part.external or part.exact_name
 
 

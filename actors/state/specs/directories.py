@@ -18,7 +18,7 @@ _TREES_OF_THE_SYSTEM = (
     *("/etc/machine-id", "/etc/os-release", "/etc/ssl/certs", "/var/lib/dbus"),
     *("/var/lib/docker/containers", "/var/log/journal"),
 )
-"""The same, including everything below them."""
+"""Directories that belong to the system, together with everything below them."""
 _DRIVES = "/run/media"
 """Where desktops mount removable drives."""
 _SOCKETS = (".sock", ".socket")

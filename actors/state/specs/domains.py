@@ -39,7 +39,9 @@ def claims_of(services: Iterable[tuple[str, str, ServiceSpec]]) -> tuple[PortCla
     """List the fixed ports of services, each given with its name and stack. Simulated replicas open none."""
     numbers: dict[tuple[str, str, str], list[int]] = {}
     for name, stack, spec in services:
-        for port in spec.ports if wanted_runtime(spec) != "simulated" else ():
+        if wanted_runtime(spec) == "simulated":
+            continue
+        for port in spec.ports:
             if port.published and port.protocol == "tcp":
                 numbers.setdefault((name, stack, port.host_ip), []).append(port.published)
     return tuple(
@@ -128,15 +130,14 @@ def _settings(domain: Domain) -> Domain | None:
 
 
 def without_hashes(sites: Iterable[Site]) -> tuple[Site, ...]:
-    """For hosts that serve no domains. Those with a password get one that nobody has."""
-    return tuple(
-        [
-            msgspec.structs.replace(one, settings=msgspec.structs.replace(one.settings, password=(f"nobody:{HIDDEN}",)))
-            if one.settings is not None and one.settings.password
-            else one
-            for one in sites
-        ]
-    )
+    """Hide the password hashes from hosts that serve no domains. A protected site gets a password that nobody has."""
+    hidden = []
+    for site in sites:
+        if site.settings is not None and site.settings.password:
+            settings = msgspec.structs.replace(site.settings, password=(f"nobody:{HIDDEN}",))
+            site = msgspec.structs.replace(site, settings=settings)
+        hidden.append(site)
+    return tuple(hidden)
 
 
 def wildcard_of(name: str) -> str:

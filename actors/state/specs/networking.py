@@ -41,7 +41,7 @@ class KnownStack(msgspec.Struct, frozen=True, kw_only=True):
         return self.services.get(name) or self.removed.get(name)
 
     def before_deploying(self, specs: Mapping[str, ServiceSpec]) -> KnownStack:
-        """Forget the removed services if these specs name their host, as those of a takeover or a rollback do."""
+        """Forget the removed services if these specs name their host, as the specs of a takeover or a rollback do."""
         return replace(self, removed={}) if find_nodes(specs.values()) else self
 
 

@@ -1,7 +1,7 @@
 """Swarm's placeholders, such as `{{.Task.Slot}}`, in the host name, the variables and the mounts of a service.
 
-Those of the service are replaced when its spec is read, and the others by the node that runs a replica. Anything else
-in double braces stays as it is, because it is usually meant for the program in the replica.
+Placeholders for the service are replaced when its spec is read, and the others by the node that runs a replica.
+Anything else in double braces stays as it is, because it is usually meant for the program in the replica.
 """
 
 from __future__ import annotations
@@ -45,8 +45,8 @@ def of_service(spec: ServiceSpec, name: str) -> ServiceSpec:
         return spec
     spec = _replaced(spec, value)
     # No later replica could find the data of a task, and every node has its own.
-    volumes = tuple([replace(one, anywhere=True) if _is_of_one_place(one) else one for one in spec.volumes])
-    backups = tuple([replace(one, volume=_PLACEHOLDER.sub(value, one.volume)) for one in spec.backups])
+    volumes = tuple([replace(mount, anywhere=True) if _is_of_one_place(mount) else mount for mount in spec.volumes])
+    backups = tuple([replace(backup, volume=_PLACEHOLDER.sub(value, backup.volume)) for backup in spec.backups])
     return replace(spec, volumes=volumes, backups=backups)
 
 
@@ -75,7 +75,7 @@ def needs_newer_nodes(spec: ServiceSpec) -> bool:
     """Whether it has placeholders besides the slot in the names of volumes, which was the first to be supported."""
     if not has_braces(spec):
         return False
-    others = replace(spec, volumes=tuple([one for one in spec.volumes if one.type != "volume"]))
+    others = replace(spec, volumes=tuple([mount for mount in spec.volumes if mount.type != "volume"]))
     texts = [*_texts(others), *(text.replace(SLOT, "") for text in _texts(spec))]
     return any(example(text) != text for text in texts)
 
@@ -102,7 +102,7 @@ def _replaced(spec: ServiceSpec, value: Callable[[re.Match[str]], str]) -> Servi
         return _PLACEHOLDER.sub(value, given)
 
     def texts(given: dict[str, str]) -> dict[str, str]:
-        return {name: text(one) for name, one in given.items()}
+        return {name: text(content) for name, content in given.items()}
 
     volumes = [
         replace(mount, source=text(mount.source), target=text(mount.target), driver_opts=texts(mount.driver_opts))

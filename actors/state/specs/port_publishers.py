@@ -22,7 +22,7 @@ from .service import ServiceSpec, TakenOver, has_docker_networks, has_docker_por
 from .taken_over import find_nodes, why_needs_proxy, with_taken_over
 
 DockerPorts = Literal["all", "public", "none"]
-"""Which ports Docker gets, beside those with `mode: host`.
+"""Which ports Docker publishes, in addition to ports with `mode: host`.
 
 all: as under Compose. The service stays on its host, and what needs the proxy is refused (`find_conflict`).
 public: the fixed ones that other machines reach. The parser does this for a stated `direct_ports: true`.

@@ -29,7 +29,9 @@ _MAX_NAME = 64
 
 def find_secret_addresses(text: str, name: str = "") -> Iterator[tuple[int, int]]:
     """Yield the start and end of the secret part of each such URL. `name` is the variable that contains the text."""
-    for url in _URL.finditer(text) if "://" in text else ():
+    if "://" not in text:
+        return
+    for url in _URL.finditer(text):
         scheme = url["scheme"].lower().partition("+")[0]
         start, end = url.span("rest")
         if scheme in _NOTIFIERS or scheme.removesuffix("s") in _NOTIFIERS:

@@ -86,7 +86,7 @@ class HostPort(_Spec, frozen=True, kw_only=True):
     protocol: Literal["tcp", "udp"] = "tcp"
     mode: Literal["host", "ingress"] = "host"
     host_ip: str = ""
-    """The address to listen on. Empty: that of the server."""
+    """The address to listen on. Empty means the server's address."""
     proxy_protocol: bool = False
     """Send the client's address to replicas with the PROXY protocol, version 1."""
 
@@ -132,8 +132,8 @@ class Platform(_Spec, frozen=True, kw_only=True):
 
 
 class Affinity(_Spec, frozen=True, kw_only=True):
-    """Preferred nodes for new replicas or, with a negative weight, nodes to avoid: those that satisfy a constraint,
-    or that have replicas of another service."""
+    """Nodes that new replicas prefer or, with a negative weight, avoid. They either satisfy a constraint, or have
+    replicas of another service."""
 
     constraint: str = ""
     service: str = ""
@@ -315,7 +315,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     """The condition for starting the first replica: one replica of the other service runs, all of them run, or the
     job has finished."""
     restarts_with: tuple[str, ...] = ()
-    """Those of `depends_on` after whose update or restart the replicas are replaced."""
+    """The services in `depends_on` whose update or restart also replaces this service's replicas."""
     simulate: Simulated = Simulated()
     update: UpdatePolicy = UpdatePolicy()
     rollback: UpdatePolicy = UpdatePolicy()
@@ -341,7 +341,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     # types.
     runtime: Runtime = ""
     entrypoint: tuple[str, ...] | None = None
-    """None: that of the image; empty: none."""
+    """None keeps the image's entrypoint, and an empty tuple removes it."""
     user: str = ""
     working_dir: str = ""
     hostname: str = ""
@@ -350,7 +350,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     secrets: tuple[MountedFile, ...] = ()
     configs: tuple[MountedFile, ...] = ()
     networks: dict[str, Network] = {}
-    """By name. Empty: the default network of the service's stack, or that of the engine."""
+    """By name. Without any, replicas join the default network of their stack, or else of the engine."""
     network_mode: str = ""
     """`none`, `host`, `bridge` for the engine's default network, `service:NAME` for the network of another service of
     the same stack, or empty to use `networks`."""
@@ -362,7 +362,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     """`name=address`"""
     dns: tuple[str, ...] = ()
     healthcheck: Healthcheck | None = None
-    """None: that of the image, if there is one."""
+    """None keeps the image's health check, if it has one."""
     stop_signal: str = ""
     stop_grace_period_s: Annotated[float, between(0, 1_000_000)] = 10.0
     init: bool = False
@@ -388,7 +388,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     expose: tuple[str, ...] = ()
     """Ports that containers like Compose's declare, for proxies that read the engine: `3000`, `53/udp`, `7000-7009`."""
     backups: tuple[VolumeBackup, ...] = ()
-    """Those of the volumes that it mounts."""
+    """The backup settings of the volumes that the service mounts."""
     standbys: Annotated[int, between(0, 9), msgspec.Meta(extra_json_schema={"enum": [0, 2]})] = 0
     """2: the service is a PostgreSQL database whose replica has two standbys on other hosts (`actors/standbys`)."""
     cluster: NestedCluster | None = None
@@ -530,7 +530,9 @@ def wanted_runtime(spec: ServiceSpec) -> str:
         return spec.runtime
     if spec.cluster is not None:
         return "simulated"
-    return "container" if spec.image else "process" if spec.command else "simulated"
+    if spec.image:
+        return "container"
+    return "process" if spec.command else "simulated"
 
 
 _QUICKLY = RestartPolicy(delay_s=0.1, max_delay_s=60.0, reset_s=10.0)
@@ -576,19 +578,19 @@ def in_order_of(spec: ServiceSpec, before: ServiceSpec) -> ServiceSpec:
     """The spec, with lists in the order of `before` if only an order without meaning has changed."""
     same: dict[str, object] = {}
     for field in (*_UNORDERED, "ports"):
-        one, other = getattr(spec, field), getattr(before, field)
-        if one != other and sorted(one, key=_packed) == sorted(other, key=_packed):
+        current, other = getattr(spec, field), getattr(before, field)
+        if current != other and sorted(current, key=_packed) == sorted(other, key=_packed):
             # A health check without a port uses the first one.
             asks_first = field == "ports" and spec.healthcheck is not None and spec.healthcheck.http.startswith("/")
-            if not asks_first or one[0] == other[0]:
+            if not asks_first or current[0] == other[0]:
                 same[field] = other
     kept, was = spec.reservations, before.reservations
     if kept.gpu_models != was.gpu_models and sorted(kept.gpu_models) == sorted(was.gpu_models):
         same["reservations"] = msgspec.structs.replace(kept, gpu_models=was.gpu_models)
     place, there = spec.placement, before.placement
     for rules in ("constraints", "affinities", "platforms"):
-        one, other = getattr(place, rules), getattr(there, rules)
-        if one != other and sorted(one, key=_packed) == sorted(other, key=_packed):
+        current, other = getattr(place, rules), getattr(there, rules)
+        if current != other and sorted(current, key=_packed) == sorted(other, key=_packed):
             place = msgspec.structs.replace(place, **{rules: other})
             same["placement"] = place
     return msgspec.structs.replace(spec, **same) if same else spec
@@ -598,8 +600,8 @@ def in_notation_of(spec: ServiceSpec, before: ServiceSpec) -> ServiceSpec:
     """The spec, with parts as they are in `before` if they mean the same to an engine."""
     same: dict[str, object] = {}
     for field, meaning in _MEANINGS.items():
-        one, other = getattr(spec, field), getattr(before, field)
-        if one != other and meaning(one) == meaning(other):
+        current, other = getattr(spec, field), getattr(before, field)
+        if current != other and meaning(current) == meaning(other):
             same[field] = other
     return msgspec.structs.replace(spec, **same) if same else spec
 

@@ -30,7 +30,7 @@ class Text(NamedTuple):
 
     @property
     def key(self) -> tuple[str, ...]:
-        """The same in all versions of a spec."""
+        """Identifies this text in all versions of a spec."""
         return self.field, *self.path
 
     @property
@@ -97,12 +97,15 @@ def with_texts(spec: ServiceSpec, change: Change) -> ServiceSpec:
         parts["configs"] = tuple([_config(change, file) for file in spec.configs])
     if any(mount.driver_opts for mount in spec.volumes):
         parts["volumes"] = tuple(
-            [replace(one, driver_opts=_values(change, "volumes", one.target, one.driver_opts)) for one in spec.volumes]
+            [
+                replace(mount, driver_opts=_values(change, "volumes", mount.target, mount.driver_opts))
+                for mount in spec.volumes
+            ]
         )
     if spec.backups:
         parts["backups"] = tuple([_backup(change, backup) for backup in spec.backups])
     if any(domain.password for domain in spec.domains):
-        parts["domains"] = tuple([_domain(change, one) if one.password else one for one in spec.domains])
+        parts["domains"] = tuple([_domain(change, domain) if domain.password else domain for domain in spec.domains])
     return replace(spec, **parts) if parts else spec
 
 

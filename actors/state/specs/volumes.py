@@ -1,8 +1,8 @@
 """Where the data of named volumes is.
 
 On a single machine, a named volume is one thing, however often the replicas that use it are replaced. Each container
-engine has its own volumes, so with several of them the log records which one has the data: that of the first replica.
-From then on, all replicas that mount the volume run there and nowhere else, and wait if they cannot
+engine has its own volumes, so with several of them the log records which one has the data, which is the first replica's
+engine. From then on, all replicas that mount the volume run there and nowhere else, and wait if they cannot
 (`state/tables/volume_places.py`).
 
 A writable directory of a host counts as a volume, too (`directories.py`).
@@ -98,7 +98,7 @@ def volumes_of(spec: ServiceSpec, owner: Owner) -> tuple[str, ...]:
 
 
 def staying_mounts(mounts: Sequence[Mount]) -> list[Mount]:
-    """Those whose data is on one engine. A directory within another one is a part of that."""
+    """Select the mounts whose data is on one engine. A directory within another one counts as part of it."""
     staying = [mount for mount in mounts if is_on_one_engine(mount)]
     paths = [normalized(mount.source) for mount in staying if mount.type == "bind"]
     return [mount for mount in staying if mount.type != "bind" or not _is_within(normalized(mount.source), paths)]
@@ -162,12 +162,12 @@ def may_overlap(located: ServiceSpec) -> bool:
 
 
 def of_slot(volumes: tuple[str, ...], slot: int) -> tuple[str, ...]:
-    """Those of the replica in this slot."""
+    """The names that these volumes have for the replica in this slot."""
     return tuple([name.replace(SLOT, str(slot)) for name in volumes])
 
 
 def is_among(name: str, volumes: tuple[str, ...]) -> bool:
-    """Whether a volume is one of these, which may be those of any slot."""
+    """Whether `name` is among the volumes, for any slot."""
     for volume in volumes:
         first, slot, last = volume.partition(SLOT)
         if name == volume or (slot and name.startswith(first) and name.endswith(last)):
@@ -184,7 +184,7 @@ def is_on_one_engine(mount: Mount) -> bool:
 
 
 def located(spec: ServiceSpec, owner: Owner) -> ServiceSpec:
-    """The spec by which replicas are placed: that of the user, and where the data is."""
+    """The spec by which replicas are placed: the user's spec, plus where the data is."""
     names = volumes_of(spec, owner)
     if not names and not is_exclusive(spec, owner, names):
         return spec

@@ -43,8 +43,10 @@ def begin(tables: ClusterTables, change: Change, service: Service) -> None:
     """Start a new group with the data that the volume has now. Standbys stay on their hosts, and copy it."""
     nodes, [volume] = tables.nodes, service.volumes
     before = tables.databases.get(service.name)
-    former = [one for one in before.engines if one is not None] if before else []
-    kept = [one for one in former if one not in tables.volumes.engines_with(volume) and nodes.with_engine(one)]
+    former = [engine for engine in before.engines if engine is not None] if before else []
+    kept = [
+        engine for engine in former if engine not in tables.volumes.engines_with(volume) and nodes.with_engine(engine)
+    ]
     engines = (None, *sorted(kept, key=lambda one: not nodes.is_reachable(one)), None, None)[:MEMBERS]
     database = Database(service=service.name, volume=volume, number=change.index, group=Group(), engines=engines)
     tables.databases[service.name] = database
@@ -52,7 +54,7 @@ def begin(tables: ClusterTables, change: Change, service: Service) -> None:
 
 
 def begin_again(tables: ClusterTables, change: Change, volume: str) -> None:
-    """A user has chosen other data for a volume, which may be that of a database."""
+    """Begin a database's group again if a user has chosen other data for its volume."""
     if (database := tables.databases.with_volume(volume)) is not None:
         begin(tables, change, tables.services.known(database.service))
 
@@ -65,7 +67,9 @@ def _stop_replicas(tables: ClusterTables, change: Change, service: Service | Non
 
 
 def _forget_removed_hosts(tables: ClusterTables, change: Change, database: Database) -> None:
-    engines = tuple([one if one is not None and tables.nodes.with_engine(one) else None for one in database.engines])
+    engines = tuple(
+        [engine if engine is not None and tables.nodes.with_engine(engine) else None for engine in database.engines]
+    )
     if engines != database.engines:
         tables.databases[database.service] = replace(database, engines=engines)
         places_changed(tables, change)
@@ -86,7 +90,7 @@ def places_of(volumes: VolumeTable, database: Database, member: int) -> Mask:
 
 def free_places(volumes: VolumeTable, database: Database) -> Mask:
     """The nodes of hosts that could get a member."""
-    taken = [one for one in database.engines if one is not None]
+    taken = [engine for engine in database.engines if engine is not None]
     return ~volumes.nodes.using(*taken, *volumes.moving.engines_with_leftovers(database.volume))
 
 

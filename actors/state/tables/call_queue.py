@@ -94,7 +94,7 @@ class CallQueue:
         self._line: dict[str, None] = {}
         self._open: dict[str, None] = {}
         self._finished: dict[str, None] = {}
-        # Also in the order of their ends, because those with a key are stored longer.
+        # Also in the order of their ends, because calls with a key are stored longer.
         self._without_key: OrderedDict[str, None] = OrderedDict()
         self._with_key: OrderedDict[str, None] = OrderedDict()
         self._keys: dict[str, str] = {}

@@ -104,7 +104,7 @@ class ClusterTables:
         self.logins: tuple[RegistryLogin, ...] = ()
         """In the order of their registries."""
         self.former_stacks: tuple[str, ...] = ()
-        """Those that have been removed while they had volumes (`state/access/older_ownership.py`)."""
+        """The stacks that were removed while they had volumes (`state/access/older_ownership.py`)."""
         self.owners: dict[tuple[str, str], OwnerRecord] = {}
         """Of volumes and networks, by kind and name (`state/access/owners.py`)."""
         self.notifying = Notifying()
@@ -200,8 +200,8 @@ class ClusterTables:
         return self.tasks.of_service(service.number).desired()
 
     def held(self, service: Service) -> Ints:
-        """int64[nodes]: the replicas of a service that should run. For a global service, including those that have
-        ended and do not restart, or not yet."""
+        """int64[nodes]: the replicas of a service that should run. For a global service, this includes ended replicas
+        that will restart later, or never."""
         found = self.replicas_of(service).per_node(self.nodes.size)
         if service.spec.is_global:
             found[restarts.slots_of(service.restarts, *restarts.IDLE) - 1] += 1

@@ -24,8 +24,8 @@ from .volumes import VolumeTable
 
 
 def places_left(volume_table: VolumeTable, spec: ServiceSpec, fits: Ints, held: Callable[[], Ints]) -> Ints:
-    """int64[nodes]: how many more replicas of a service each node may take, of as many as fit. `held` counts those that
-    each has, and is only called where their number is limited."""
+    """int64[nodes]: how many more replicas of a service each node may take, but no more than `fits`. `held` counts each
+    node's replicas, and is only called if their number is limited."""
     nodes = volume_table.nodes
     volumes = _held_volumes(spec)
     may = nodes.suitable(spec) & volume_table.with_all(volumes) if volumes else nodes.suitable(spec)
@@ -57,10 +57,10 @@ class NodeFilters:
         self._failed: list[tuple[Filter, Mask]] = []
         """The filters, each with the nodes that it is the first to exclude."""
         left = nodes.is_present.copy()
-        for one, is_met in _filters(volumes, room, spec, self._held):
+        for node_filter, is_met in _filters(volumes, room, spec, self._held):
             stopped = left & ~is_met
             if stopped.any():
-                self._failed.append((one, stopped))
+                self._failed.append((node_filter, stopped))
                 left &= is_met
         self.passed = nodes.count(left)
         """The number of nodes that can take the replica."""
@@ -79,7 +79,7 @@ class NodeFilters:
         return next((failed for failed, nodes in self._failed if nodes[node.number]), None)
 
     def reason(self, node: NodeRecord) -> str:
-        """The same in words, with details: how much the node lacks, or which constraint it does not satisfy."""
+        """Say why a node cannot take the replica: how much it lacks, or which constraint it does not satisfy."""
         nodes, room, number, failed = self._nodes, self._room, node.number, self.first_failed(node)
         needs, placement = self._needs, self._placement
         if failed is None or failed.kind == "slots":

@@ -198,7 +198,7 @@ class NodeTable:
 
     @property
     def size(self) -> int:
-        """The number of records, including those of removed nodes."""
+        """The number of records, including removed nodes."""
         return len(self.records)
 
     def only(self, numbers: Ints | list[int]) -> Mask:
@@ -351,7 +351,7 @@ class NodeTable:
         ]
 
     def taken(self, number: int) -> dict[str, int]:
-        """The units of each resource that are in use on one node, without those that are not."""
+        """The units of each resource that are in use on one node. Unused resources are left out."""
         used = self._used[:, number].tolist()
         return {name: units for name, units in zip(self.resources, used, strict=True) if units}
 

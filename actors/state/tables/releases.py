@@ -132,7 +132,9 @@ class ReleaseTable:
 
     def dump(self) -> tuple[SavedReleases, ...]:
         waits = self.backup_waits
-        return tuple([_dump_history(subject, one, waits.get(subject)) for subject, one in self.histories.items()])
+        return tuple(
+            [_dump_history(subject, history, waits.get(subject)) for subject, history in self.histories.items()]
+        )
 
 
 def _dump_history(subject: Subject, history: ReleaseHistory, wait: BackupWait | None) -> SavedReleases:

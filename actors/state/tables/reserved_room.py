@@ -67,8 +67,8 @@ def _last_nodes(services: list[Service]) -> tuple[Ints, Ints]:
     """int64[replicas] each: the place of the service in the list, and the node on which the waiting replica was."""
     rows = restarts.rows_of(b"".join([service.restarts for service in services]))
     past = exit_history.rows_of(b"".join([service.history for service in services]))
-    of_row = np.repeat(np.arange(len(services)), [len(restarts.rows_of(one.restarts)) for one in services])
-    of_past = np.repeat(np.arange(len(services)), [len(exit_history.rows_of(one.history)) for one in services])
+    of_row = np.repeat(np.arange(len(services)), [len(restarts.rows_of(service.restarts)) for service in services])
+    of_past = np.repeat(np.arange(len(services)), [len(exit_history.rows_of(service.history)) for service in services])
     waits = rows[:, restarts.KIND] == restarts.WAITS
     waiting = of_row[waits] * A_SERVICE + rows[waits, restarts.SLOT]
     slots, last = np.unique((of_past * A_SERVICE + past[:, exit_history.SLOT])[::-1], return_index=True)

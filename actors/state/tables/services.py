@@ -39,7 +39,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """A service. `placed` and `lost` count its tasks that should run, on ready nodes and on those that are down.
 
     replicas: how many should run: the number in the spec, for a global service the number of suitable nodes, for an
-    autoscaled one the last decision, for a cron service that of its current run. misplaced: how many of the placed
+    autoscaled one the last decision, for a cron service the size of its current run. misplaced: how many of the placed
     ones have to leave their nodes. is_removed: the service only exists until its last tasks have ended. restarts,
     history: rows (`restarts.py`, `exit_history.py`). held: slots that are not running because their task has ended; of
     these, `done` will not restart, and `completed` were successful. previous: the template and the spec for an
@@ -76,7 +76,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     keeps_on_nodes: bool = False
     """Whether a PutService made or changed it; holds its place in the format of snapshots."""
     templates: tuple[tuple[int, ServiceSpec], ...] = ()
-    """(version, `specs.template_of`) of tasks whose template differs from that of `spec`; see `template_at`."""
+    """(version, `specs.template_of`) of tasks whose template differs from the current one; see `template_at`."""
     images: tuple[tuple[int, str], ...] = ()
     """(version, pinned image) of templates whose image a node has resolved."""
     exits: tuple[Exit, ...] = ()
@@ -113,13 +113,13 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     earlier_images: tuple[tuple[int, str], ...] = ()
     """(version, pinned image) of the `earlier` specs (`versions.py`)."""
     like_compose: bool = False
-    """Whether its containers are like those of Docker Compose (`state/services/like_compose.py`)."""
+    """Whether its containers behave like Docker Compose's (`state/services/like_compose.py`)."""
     compose_labels: dict[str, str] = {}
     """See `PutStack`."""
     hostnames: dict[int, str] = {}
     """By slot: the host name under which its data was last used."""
     stopped_slots: tuple[int, ...] = ()
-    """Those whose containers somebody has stopped or removed."""
+    """The slots whose containers somebody has stopped or removed."""
     is_joined: bool = False
     """Whether another service of its stack runs in its network or another of its namespaces."""
     rerun: Literal["", "due", "begun"] = ""
@@ -250,7 +250,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
 
     @property
     def pending(self) -> int:
-        """Replicas that should run and do not, including those that wait for their restart."""
+        """The number of replicas that should run but do not, even if they only wait for their restart."""
         return max(0, at_a_time(self.spec, self.replicas - self.done) - self.placed)
 
     @property
@@ -486,7 +486,7 @@ def _as_claimant(service: Service) -> Claimant:
 
 
 class ServiceTable:
-    """Services by name and by number, in the order of creation, with a list of those that need repairs."""
+    """Services by name and by number, in the order of creation, with a list of the services that need repairs."""
 
     def __init__(self, services: tuple[Service, ...] = (), next_number: int = 0) -> None:
         self.all = {service.number: service for service in services}
@@ -572,7 +572,7 @@ class ServiceTable:
         return tuple(self._leaving)
 
     def successors(self) -> dict[int, int]:
-        """For those of them whose name is in use again: the number of the service that has it now."""
+        """Maps the number of each removed service to the number of the service that now has its name, if any."""
         found = {number: self.find(self.all[number].name) for number in self._leaving}
         return {number: service.number for number, service in found.items() if service is not None}
 

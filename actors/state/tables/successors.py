@@ -1,5 +1,5 @@
 """A replica that replaces a container or process starts only after that has ended, because two in one slot would
-share its volumes and ports. That includes those of a removed service with the same name.
+share its volumes and ports. That includes the replicas of a removed service with the same name.
 
 The plan assigns the node immediately, so that the room is reserved. The node receives the assignment later.
 """
@@ -28,7 +28,9 @@ def wait_for_another(tables: ClusterTables, tasks: Tasks) -> Tasks:
     if nodes.unwell:
         # A broken host cannot stop anything, so only replicas with data wait for it.
         stuck, services = stopping.on(nodes.with_health("broken")), tables.services.all
-        stopping -= stuck.of_services([one for one in stuck.service_numbers() if not services[one].is_bound_to_data])
+        stopping -= stuck.of_services(
+            [number for number in stuck.service_numbers() if not services[number].is_bound_to_data]
+        )
     return tasks.desired().before(TaskState.ACCEPTED).in_slots_of(stopping, tables.services.successors())
 
 

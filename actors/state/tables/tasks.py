@@ -58,7 +58,7 @@ SPARE_ROWS = 1024
 """The number of holes that are not worth compacting, and the number of rows for which the smallest table with a task
 has room."""
 FEW_TASKS = 1 << 16
-"""Up to this number, examining all tasks is faster than finding those of several nodes."""
+"""Up to this number, examining all tasks is faster than looking up the tasks of several nodes."""
 A_SERVICE = 1 << 32
 """The distance between services in numbers that combine a service and a slot."""
 
@@ -127,15 +127,15 @@ class Tasks:
         return Tasks(self._table, self.rows[column[self.rows] == value]) if self.rows.size else self
 
     def desired(self) -> Tasks:
-        """Those that should run."""
+        """The tasks that should run."""
         return self._matching(self._table.desired, RUNNING)
 
     def leaving(self) -> Tasks:
-        """Those that should stop, and have not been reported to have ended."""
+        """The tasks that should stop, but whose end has not been reported."""
         return self[self._table.desired[self.rows] > RUNNING]
 
     def standing_in(self) -> Tasks:
-        """Those that only stop once their successors run (`state/tasks/stand_ins.py`)."""
+        """The tasks that only stop once their successors run (`state/tasks/stand_ins.py`)."""
         return self._matching(self._table.desired, int(TaskState.ORPHANED))
 
     def running(self) -> Tasks:
@@ -145,19 +145,19 @@ class Tasks:
         return self._matching(self._table.state, int(state))
 
     def before(self, state: TaskState) -> Tasks:
-        """Those that have not reached this state."""
+        """The tasks that have not reached this state."""
         return self[self._table.state[self.rows] < int(state)]
 
     def at_least(self, state: TaskState) -> Tasks:
-        """Those that have reached this state or a later one."""
+        """The tasks that have reached this state or a later one."""
         return self[self._table.state[self.rows] >= int(state)]
 
     def unchanged_for(self, duration_ms: float, now_ms: int) -> Tasks:
-        """Those whose state and desired state are at least this old."""
+        """The tasks whose state and desired state are at least this old."""
         return self[now_ms - self.updated_ms >= duration_ms]
 
     def on(self, nodes: Mask) -> Tasks:
-        """Those on a set of nodes, such as `NodeTable.ready`."""
+        """The tasks on a set of nodes, such as `NodeTable.ready`."""
         if not self.rows.size:
             return self
         return Tasks(self._table, self.rows[nodes[self.nodes]])
@@ -180,15 +180,16 @@ class Tasks:
         return self[are_among(self.slots, np.asarray(slots))] if self.rows.size else self
 
     def in_slots_of(self, others: Tasks, same: Mapping[int, int]) -> Tasks:
-        """Those with the service and the slot of one of the others. same: services that count as another one."""
+        """The tasks that share their service and slot with one of the `others`. `same` maps services that count as
+        another."""
         return self[are_among(self.places(same), others.places(same))] if others else NO_TASKS
 
     def missing_in(self, updates: Ints) -> Tasks:
-        """Those that the rows (first task ID, count, state) of a report do not mention."""
+        """The tasks that a report does not mention. Its rows are (first task ID, count, state)."""
         return self[~are_among(self.ids, expand(updates[:, 0], updates[:, 1]))]
 
     def where(self, applies: Callable[[Task], bool]) -> Tasks:
-        """Those for which a function is true. This is as slow as a loop over them."""
+        """The tasks for which a function is true. This is as slow as a loop over them."""
         return self[np.array([applies(task) for task in self], dtype=bool)]
 
     def first(self, count: int) -> Tasks:

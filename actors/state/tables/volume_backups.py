@@ -72,7 +72,7 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     awaits_restore: bool = False
     """The cluster was restored, and its leader restores this volume as soon as its backups are known."""
     repeated_jobs: tuple[str, ...] = ()
-    """Those that had to run again after the last restore."""
+    """The jobs that had to run again after the last restore."""
     empty: tuple[AnonymousPath, ...] = ()
     """The anonymous volumes of its services that had no files at the last backup."""
     cleanup_problem: str = ""
@@ -96,18 +96,20 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     @property
     def may_have_backups(self) -> bool:
-        return not self.is_listed or any(one.history != EMPTY for one in self.snapshots or ())
+        return not self.is_listed or any(snapshot.history != EMPTY for snapshot in self.snapshots or ())
 
     @property
     def newest(self) -> Snapshot | None:
-        return next((one for one in reversed(self.snapshots or ()) if not one.is_replaced), None)
+        return next((snapshot for snapshot in reversed(self.snapshots or ()) if not snapshot.is_replaced), None)
 
     @property
     def to_restore(self) -> Snapshot | None:
         """What an entry of version 0.6 or earlier restores if it names no backup. Newer ones carry the choice of
         `leader/volumes/restore_choice.py`."""
-        backups = [one for one in self.snapshots or () if not one.is_replaced and one.history != EMPTY]
-        backups = [one for one in backups if not one.lacks] or backups
+        backups = [
+            snapshot for snapshot in self.snapshots or () if not snapshot.is_replaced and snapshot.history != EMPTY
+        ]
+        backups = [snapshot for snapshot in backups if not snapshot.lacks] or backups
         return backups[-1] if backups else self.newest
 
     def with_other_data(self) -> BackupRecord:
@@ -121,7 +123,7 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
         ones."""
         if not id:
             return self.to_restore
-        found = [one for one in self.snapshots or () if one.id.startswith(id)]
+        found = [snapshot for snapshot in self.snapshots or () if snapshot.id.startswith(id)]
         if not found and self.unlisted and re.fullmatch("[0-9a-f]{8,64}", id):
             return Snapshot(id=id, time_ms=0)
         return found[0] if len(found) == 1 else None
@@ -129,4 +131,6 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 def restoring(records: Iterable[BackupRecord]) -> dict[str, str]:
     """The volumes that are being restored, and where."""
-    return {one.volume: one.job.node for one in records if one.job is not None and one.job.kind == "restore"}
+    return {
+        record.volume: record.job.node for record in records if record.job is not None and record.job.kind == "restore"
+    }

@@ -39,12 +39,12 @@ class VolumeMove(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     problem: str = ""
     """Why it has failed. It is kept so that users can read it."""
     first_round: int = 1
-    """The one that copies everything. After an interruption, the move begins again with a higher one."""
+    """The round that copies everything. After an interruption, the move begins again with a higher number."""
 
     @property
     def named_volumes(self) -> tuple[str, ...]:
-        """Those that users know by name, or all, if there are only anonymous ones."""
-        return tuple([one for one in self.volumes if not is_anonymous(one)]) or self.volumes
+        """The volumes that users know by name. If all are anonymous, all are returned."""
+        return tuple([volume for volume in self.volumes if not is_anonymous(volume)]) or self.volumes
 
 
 class Leftover(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -68,7 +68,7 @@ class MovingVolumes:
     def __init__(self, moves: tuple[VolumeMove, ...] = (), leftovers: tuple[Leftover, ...] = ()) -> None:
         self.moves = {move.id: move for move in moves}
         """Includes failed ones, until their volumes move again."""
-        self.leftovers = {(one.engine, one.volume): one for one in leftovers}
+        self.leftovers = {(leftover.engine, leftover.volume): leftover for leftover in leftovers}
         self.restoring: dict[str, str] = {}
         """Volumes whose data is being replaced by a backup, and the node where that happens. Replicas wait for it."""
         self.held: dict[str, str] = {}
@@ -111,8 +111,8 @@ class MovingVolumes:
 
     def old_copies(self, volume: str) -> tuple[str, ...]:
         """The engines from which a volume has moved away, as long as users may still need their copies."""
-        kept = [one for one in self.leftovers.values() if one.volume == volume and one.is_kept]
-        return tuple([one.engine for one in kept if not self.is_arriving(one)])
+        kept = [leftover for leftover in self.leftovers.values() if leftover.volume == volume and leftover.is_kept]
+        return tuple([leftover.engine for leftover in kept if not self.is_arriving(leftover)])
 
     def is_arriving(self, copy: Leftover) -> bool:
         """Whether this copy is still being made."""
@@ -126,11 +126,15 @@ class MovingVolumes:
         return (engine, volume) in self.leftovers
 
     def engines_with_leftovers(self, volume: str) -> tuple[str, ...]:
-        return tuple([one.engine for one in self.leftovers.values() if one.volume == volume])
+        return tuple([leftover.engine for leftover in self.leftovers.values() if leftover.volume == volume])
 
     def count_again(self, volume: str) -> None:
-        """The data that replaced the old copies of a volume is lost. Those that still exist are ordinary copies."""
-        self.leftovers = {key: one for key, one in self.leftovers.items() if one.volume != volume or not one.is_kept}
+        """Treat a volume's remaining old copies as ordinary copies, because the data that replaced them is lost."""
+        self.leftovers = {
+            key: leftover
+            for key, leftover in self.leftovers.items()
+            if leftover.volume != volume or not leftover.is_kept
+        }
 
     def forget_failed(self, source: str) -> bool:
         """Have volumes of this engine moved again that could not be. Returns whether there are any."""
@@ -140,4 +144,4 @@ class MovingVolumes:
 
     def forget_engine(self, engine: str) -> None:
         """The last node with this engine has left."""
-        self.leftovers = {key: one for key, one in self.leftovers.items() if one.engine != engine}
+        self.leftovers = {key: leftover for key, leftover in self.leftovers.items() if leftover.engine != engine}

@@ -90,7 +90,8 @@ def adopt(tables: ClusterTables) -> None:
 
 
 def adopt_directories(tables: ClusterTables) -> None:
-    """The same for directories of hosts. Those of a job between two runs are where it has run last."""
+    """Record where the directories of hosts are, for services that older rules have placed. Between two runs, a job's
+    directories are where it last ran."""
     for service in tables.services.all.values():
         service.with_directories = True
     for service in _users(tables):
@@ -104,7 +105,7 @@ def adopt_directories(tables: ClusterTables) -> None:
 def _adopt_last_run(volumes: VolumeTable, job: Service) -> None:
     nodes = volumes.nodes
     history = exit_history.newest(job.history, exit_history.KEPT)
-    last = next((one for one in history if one.state != TaskState.REJECTED), None)
+    last = next((past for past in history if past.state != TaskState.REJECTED), None)
     for name in filter(is_directory, job.volumes):
         if name not in volumes.places and last is not None and nodes.is_present[last.node]:
             volumes.places[name] = Volume(name=name, engines=(nodes.engine_of(last.node),), is_used=True)
@@ -174,9 +175,9 @@ def forget_slots(tables: ClusterTables, service: Service, tasks: Tasks | None = 
     if tasks is None:
         gone = [known for known in tables.volumes.places if is_among(known, (name,))]
     else:
-        gone = [one for task in tasks for one in of_slot((name,), task.slot)]
-    for one in gone:
-        tables.volumes.places.pop(one, None)
+        gone = [volume for task in tasks for volume in of_slot((name,), task.slot)]
+    for place in gone:
+        tables.volumes.places.pop(place, None)
 
 
 def anonymous_places(tables: ClusterTables, service: str) -> dict[int, Volume]:
@@ -197,7 +198,7 @@ def forget_copy(tables: ClusterTables, engine: str, volume: str) -> None:
     """An engine has deleted its copy, or is about to."""
     volumes = tables.volumes
     if not is_directory(volume):
-        volumes.find_volumes(engine, tuple([one for one in volumes.found.get(engine, ()) if one != volume]))
+        volumes.find_volumes(engine, tuple([name for name in volumes.found.get(engine, ()) if name != volume]))
 
 
 def tell_engines(tables: ClusterTables, change: Change, *engines: str) -> None:
@@ -206,7 +207,8 @@ def tell_engines(tables: ClusterTables, change: Change, *engines: str) -> None:
 
 
 def places_changed(tables: ClusterTables, change: Change, *engines: str) -> None:
-    """The same, and replicas with volumes may be allowed elsewhere, or have to wait."""
+    """Tell the engines that volumes have changed places, and plan again: replicas with volumes may now be allowed
+    elsewhere, or have to wait."""
     tables.nodes.attributes += 1
     tell_engines(tables, change, *engines)
     tables.suspect([service.number for service in tables.services if service.volumes])
@@ -217,5 +219,5 @@ def store_pool(tables: ClusterTables, change: Change, pool: Pool) -> None:
     volumes, before = tables.volumes, tables.volumes.pools.get(pool.stack)
     if pool != before:
         pools = volumes.pools | {pool.stack: replace(pool, revision=change.index)}
-        volumes.pools = {stack: one for stack, one in sorted(pools.items()) if one.wanted or one.engines}
+        volumes.pools = {stack: stored for stack, stored in sorted(pools.items()) if stored.wanted or stored.engines}
         tell_engines(tables, change, *pool.engines, *(before.engines if before else ()))

@@ -21,7 +21,7 @@ class VolumeTable:
         self.nodes = nodes
         self.databases = databases
         self.places: dict[str, Volume] = {}
-        """By name. Those that no replica has used yet are missing."""
+        """By name. A volume is missing until a replica has used it."""
         self.found: dict[str, tuple[str, ...]] = {}
         """The names of all volumes that exist, by engine."""
         self.directories: dict[str, tuple[tuple[str, str], ...]] = {}
@@ -85,7 +85,7 @@ class VolumeTable:
 
     def known_volumes(self) -> tuple[str, ...]:
         """The names of all volumes that replicas have used, that exist on an engine, or that wait for a restore."""
-        found = [one for names in self.found.values() for one in names]
+        found = [name for names in self.found.values() for name in names]
         found += filter(self._fingerprints, self.directories)
         return tuple(dict.fromkeys([*self.places, *found, *self.without_data]))
 
@@ -106,7 +106,7 @@ class VolumeTable:
         return tuple(dict.fromkeys([*known, *found]))
 
     def _fingerprints(self, path: str) -> dict[str, str]:
-        """Those of the engines that have data in a directory."""
+        """The fingerprint of a directory on each engine that has data in it."""
         return {engine: fingerprint for engine, fingerprint in self.directories.get(path, ()) if fingerprint}
 
     def _engines_around(self, path: str) -> list[str]:
@@ -133,7 +133,9 @@ class VolumeTable:
             if len(dict.fromkeys(engines.values())) == 1:
                 silent = []
             # Nodes report their engine before anything else.
-            missing = [one for one in there if engines.get(one.name) in silent or not (one.runtimes or one.incarnation)]
+            missing = [
+                node for node in there if engines.get(node.name) in silent or not (node.runtimes or node.incarnation)
+            ]
             known = self._unlisted = self.nodes.present(), self.nodes.attributes, tuple(missing)
         return known[2]
 
@@ -176,7 +178,7 @@ class VolumeTable:
 
     def staying(self, volumes: tuple[str, ...]) -> Mask:
         """bool[nodes]: draining nodes that still start replicas with these volumes, because no other node has their
-        data. The volumes may be those of any slot."""
+        data. The volumes may belong to any slot."""
         stays = self.nodes.only([])
         if not volumes or not self.nodes.has_draining:
             return stays
@@ -208,7 +210,9 @@ class VolumeTable:
         names = name_nodes([record.name for record in there])
         state = there[0].status if there[0].status != "ready" else _UNAVAILABLE.get(there[0].availability, "")
         state = "broken" if there[0].health == "broken" else state
-        verb = "was" if state == "removed" else "is" if len(there) == 1 else "are"
+        verb = "is" if len(there) == 1 else "are"
+        if state == "removed":
+            verb = "was"
         return f"on {names}, which {verb} {state}" if state else f"on {names}"
 
 

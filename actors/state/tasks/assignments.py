@@ -1,4 +1,5 @@
-"""The assignments of a node: its tasks in runs of neighbours, and the templates of those that it does not simulate."""
+"""The assignments of a node: its tasks, as runs of consecutive IDs, and the templates of the tasks that it does not
+simulate."""
 
 from __future__ import annotations
 
@@ -190,7 +191,9 @@ def _siblings(services: dict[int, Service], service: Service) -> tuple[str, ...]
     """The names of all services of the same stack."""
     if not service.stack:
         return ()
-    return tuple([one.name for one in services.values() if one.stack == service.stack and not one.is_removed])
+    return tuple(
+        [sibling.name for sibling in services.values() if sibling.stack == service.stack and not sibling.is_removed]
+    )
 
 
 def _kept_images(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -> tuple[str, ...]:
@@ -198,7 +201,7 @@ def _kept_images(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun]) -
     if "container" not in node.runtimes:
         return ()
     removed = [kept.definition for kept in tables.removed.values()]
-    found = [one.image for one in removed if may_be_local_image(one.image, one.spec)]
+    found = [definition.image for definition in removed if may_be_local_image(definition.image, definition.spec)]
     for number in dict.fromkeys([run.service for run in runs]):
         found += list_next_rollback_images(tables, tables.services.all[number])
     return tuple([image for image in dict.fromkeys(found) if image])

@@ -1,7 +1,7 @@
 """Replaces the replicas of a lost node in one step, for all services of a plan that have each lost a few.
 
 Processing the services one by one would cost as much for one replica as for a thousand, and a lost node may have had
-replicas of hundreds of services. The result is the same as that of `plan_execution.py`, in the same order.
+replicas of hundreds of services. The result is the same as from `plan_execution.py`, in the same order.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ def _lost_tasks(tables: ClusterTables, numbers: Ints, slots: Ints) -> Tasks | No
 
 
 def _may_all_go(tables: ClusterTables, services: list[Service], counts: list[int], nodes: Ints) -> bool:
-    """Whether each of these nodes accepts replicas, including those of its service."""
+    """Whether each of these nodes accepts replicas at all, and is suitable for the service that it is to get."""
     table = tables.nodes
     if np.any((nodes < 0) | (nodes >= table.open.size)) or not table.open[nodes].all():
         return False

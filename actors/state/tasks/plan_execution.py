@@ -102,7 +102,7 @@ def _may_preempt(tables: ClusterTables, name: str, victim: Service) -> bool:
 def _start(
     tables: ClusterTables, change: Change, service: Service, starts: Ints, devices: Ints, extra: int = 0
 ) -> None:
-    """Start tasks in these slots on these nodes. Those that no longer fit stay pending. extra: how many there may be
+    """Start tasks in these slots on these nodes. Tasks that no longer fit stay pending. extra: how many there may be
     beyond the desired number."""
     slots = expand(starts[:, 0], starts[:, 1])
     nodes = starts[:, 2].repeat(starts[:, 1])
@@ -159,9 +159,8 @@ def _starts_first(tables: ClusterTables, service: Service, update: UpdateStatus 
 
 
 def _updated(tables: ClusterTables, service: Service, lost: Tasks) -> Ints:
-    """The slots that keep the version of the service while its update is paused: those whose task has failed or
-    is lost, and had that version. With start-first, a failed one has not replaced any other, so it does not count.
-    """
+    """The slots that keep the new version while the service's update is paused, because their failed or lost task had
+    that version. With start-first, a failed task has not replaced any other, so it does not count."""
     if not service.is_paused:
         return np.zeros(0, dtype=np.int64)
     slots = lost.of_version(service.template).slots

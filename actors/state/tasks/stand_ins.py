@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def keep(tables: ClusterTables, replaced: Tasks) -> None:
-    """These lost tasks have just been given up. Those that had started become stand-ins."""
+    """Turn lost tasks that have just been given up into stand-ins, if they had started."""
     nodes = tables.nodes
     if replaced and nodes.has_real and tables.rules >= Rules.LOST_REPLICAS_STAND_IN:
         tables.tasks.orphan(replaced.at_least(TaskState.STARTING).on(nodes.is_real & tables.with_grace_period()))
@@ -38,7 +38,8 @@ def dismiss(tables: ClusterTables, change: Change) -> None:
 
 
 def _needed(tables: ClusterTables, service: Service, standing: Tasks) -> Tasks:
-    """Those whose slots have no running replica, as far as the service has too few, and their nodes have room."""
+    """Select the stand-ins that are still needed: their slots have no running replica, the service has too few
+    replicas, and their nodes have room."""
     spec, nodes = service.spec, tables.nodes
     if not may_overlap(service.located):
         return NO_TASKS
@@ -46,6 +47,8 @@ def _needed(tables: ClusterTables, service: Service, standing: Tasks) -> Tasks:
     has_room = nodes.room().fits(service.needs, nodes.is_present) > 0
     # As with other replicas, a drain only waits for the successor with start-first, and without a deadline.
     is_patient = service.replacement.order == "start-first"
-    emptied = [one.number for one in nodes.among(nodes.draining) if not is_patient or one.drain_deadline_s is not None]
+    emptied = [
+        node.number for node in nodes.among(nodes.draining) if not is_patient or node.drain_deadline_s is not None
+    ]
     useful = standing.on(has_room & nodes.suitable(spec) & ~nodes.only(emptied)) - standing.in_slots(running.slots)
     return (useful.on(nodes.ready) | useful).first(service.replicas - service.done - len(running))

@@ -1,5 +1,6 @@
-"""Applies the states of tasks that agents report, for all of these tasks at once. Those that have ended by themselves
-are recorded, count against an update, and get a time for their restart."""
+"""Applies the task states that agents report, for all tasks at once.
+
+A task that has ended by itself is recorded, counts against an update, and gets a time for its restart."""
 
 from __future__ import annotations
 
@@ -112,7 +113,7 @@ def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints)
     if tables.rules >= Rules.SERVICES_SPREAD_AGAIN and _were_surplus(tables, service, ended):
         return
     # Overlapping runs of a cron service may have different templates, and all of them count.
-    # While an update is paused, so do those of the previous version.
+    # While an update is paused, so do the tasks of the previous version.
     keeps_all = service.spec.is_cron or (tables.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused)
     current = (ended.versions == service.template) | keeps_all
     if tables.rules >= Rules.INTERRUPTED_REPLICAS_RESTART:

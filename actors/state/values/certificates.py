@@ -8,7 +8,8 @@ from typing import Literal
 import msgspec
 
 Source = Literal["own", "acme", "local", "authority"]
-"""own: the user's; acme: from the authority in CERTIFICATES; local: from that of the cluster, which is `authority`."""
+"""Who has issued a certificate. own: the user has supplied it; acme: the authority in CERTIFICATES; local: the
+cluster's own authority, whose root certificate has the source `authority`."""
 _ORDER = ("own", "acme", "local")
 _PRIVATE = ("localhost", "local", "internal", "test")
 
@@ -37,7 +38,9 @@ def is_for(certificate: CertificateRecord, domain: str) -> bool:
 def best_for(domain: str, certificates: Iterable[CertificateRecord], now_ms: int) -> CertificateRecord | None:
     """The certificate that a domain uses: the user's own one first, unless it has expired. Of several, the one that is
     valid for the longest time."""
-    found = [one for one in certificates if one.source != "authority" and is_for(one, domain)]
+    found = [
+        certificate for certificate in certificates if certificate.source != "authority" and is_for(certificate, domain)
+    ]
 
     def rank(one: CertificateRecord) -> tuple[bool, int, int]:
         return one.expires_ms <= now_ms, _ORDER.index(one.source), -one.expires_ms

@@ -289,8 +289,8 @@ class ExecuteCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True, ta
     made_at: int
     plan: Plan
     until: int = 0
-    """If given, this is a part of the work: the services before this position, without those of earlier parts. 0 is the
-    last part, which ends the call."""
+    """If given, this is a part of the work: the services before this position, except the services of earlier parts. 0
+    is the last part, which ends the call."""
 
 
 class FailCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="fail-call"):
@@ -345,7 +345,7 @@ class PutService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
 
 
 class CreateTemporaryService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="create-temporary"):
-    """Create a service with a replica like those of `source`, in which a user runs a command
+    """Create a service in which a user runs a command, with one replica that is set up like the replicas of `source`
     (`state/services/temporary.py`)."""
 
     name: str
@@ -478,8 +478,8 @@ class RunNow(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="ru
 
 
 class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="put-stack"):
-    """Create or update the services of a stack, and remove those that are no longer in it, completely or not at all.
-    `version` is as in PutService. That of a stack is the index of the last change to any of its services."""
+    """Create or update the services of a stack, and remove the services that are no longer in it, completely or not at
+    all. `version` is as in PutService. A stack's version is the index of the last change to any of its services."""
 
     name: str
     services: tuple[tuple[str, ServiceSpec], ...]
@@ -500,7 +500,7 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     keeps: tuple[str, ...] = ()
     """Services that stay as they are although they are omitted, because their profile is not enabled."""
     like_compose: bool | None = None
-    """Whether its containers are like those of Docker Compose. None: as before."""
+    """Whether its containers behave like Docker Compose's. None keeps the current setting."""
     compose_labels: dict[str, dict[str, str]] = {}
     """By service: labels of Compose that only the user's files reveal, without their prefix."""
     commit: str = ""
@@ -524,7 +524,7 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     service: str = ""
     chosen_at: int = 0
     release: int = 0
-    """The one that returns. 0 if it is unknown."""
+    """The number of the release that returns, or 0 if it is unknown."""
     services: tuple[Definition, ...] = ()
     continues: bool = False
     """Whether they already have these definitions, from a rollback that has yet to succeed."""
@@ -670,7 +670,7 @@ class Pin(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Observe(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="observe"):
-    """Other information from a node's agent. `runtimes`: those that it supports (`specs.runtime_of`), or None if
+    """Other information from a node's agent. `runtimes`: the runtimes that it supports (`specs.runtime_of`), or None if
     unchanged. The first pin of a version is used, so that all its replicas run the same image. `is_worker`: whether
     the node does not vote, which the leader adds; None if unchanged."""
 
@@ -680,7 +680,7 @@ class Observe(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="o
     ended: tuple[Ended, ...] = ()
     is_worker: bool | None = None
     engine: str | None = None
-    """The address of its own container engine; empty: that of its host; None: unchanged."""
+    """The address of the node's own container engine. Empty means the host's engine, and None means unchanged."""
     notices: tuple[Notice, ...] | None = None
     """All notices about tasks of the node. None if unchanged."""
     since: int = 0
@@ -762,7 +762,7 @@ class DecidePool(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
 
 
 class DecideHandover(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-handover"):
-    """The same for the handover of a pool."""
+    """The leader's next step in the handover of a pool."""
 
     stack: str
     revision: int
@@ -880,7 +880,7 @@ class RecordDirectory(msgspec.Struct, frozen=True, kw_only=True, array_like=True
 
 
 class StartBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="start-backup-job"):
-    """The engine with the data of a volume should back it up, or that of this node should do something with its backups
+    """Start a backup on the engine that has a volume's data, or another job for its backups on this node's engine
     (`state/tables/volume_backups.py`). handled_ms: with this, scheduled times up to this one are done, in ms since
     1970; 0 changes nothing."""
 
@@ -896,7 +896,7 @@ class StartBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 class DecideReleaseBackups(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-release-backups"):
     """The next step for the wait of a stack, or of a service without one, unless an entry after `index` has added to
-    it. backups: those that are new or have failed. is_over: the services start, and backups that have not ended fail
+    it. backups: the new and the failed backups. is_over: the services start, and backups that have not ended fail
     with `problem`."""
 
     stack: str
@@ -910,7 +910,7 @@ class DecideReleaseBackups(msgspec.Struct, frozen=True, kw_only=True, array_like
 
 
 class RestoreVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-volume"):
-    """Replace the data of a volume by that of a backup, by default the newest one. Its replicas are stopped, and
+    """Replace a volume's data with a backup, by default the newest one. Its replicas are stopped, and
     continue afterwards. node: whose engine gets the data; empty: the one that has it. is_automatic: a loss is the
     reason. accepts_loss: the present data is not backed up first."""
 
@@ -1049,7 +1049,7 @@ class ClaimAddresses(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 
 class ReleaseAddresses(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="release-addresses"):
-    """A host has removed its part of a network, or that of one of its engines."""
+    """A host has removed its part of a network, or the part of one of its engines."""
 
     host: str
     network: str
@@ -1161,7 +1161,8 @@ class RemoveReceiver(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 
 class TellProblems(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="tell-problems"):
-    """Notify all receivers of problems that have lasted for some time, and of those that are `over`, by subject."""
+    """Notify all receivers of problems that have lasted for some time, and of problems that are `over`, given by
+    subject."""
 
     began: tuple[ToldProblem, ...] = ()
     over: tuple[str, ...] = ()
@@ -1321,7 +1322,7 @@ def rules_for(value: object) -> int:
 
 def _has_newer_notation(spec: ServiceSpec) -> bool:
     place = spec.placement
-    rules = (*place.constraints, *place.preferences, *(one.constraint for one in place.affinities))
+    rules = (*place.constraints, *place.preferences, *(affinity.constraint for affinity in place.affinities))
     return any(rule.lstrip().startswith("node.ip") for rule in rules) or needs_newer_nodes(spec)
 
 
@@ -1340,14 +1341,14 @@ def _parts(kind: type[msgspec.Struct]) -> frozenset[str]:
     found: set[str] = set()
     types = [inspect.type_info(kind)]
     while types:
-        one = types.pop()
-        if isinstance(one, inspect.StructType):
-            if one.cls.__name__ in found:
+        info = types.pop()
+        if isinstance(info, inspect.StructType):
+            if info.cls.__name__ in found:
                 continue
-            found.add(one.cls.__name__)
-            types += [field.type for field in one.fields]
-        types += [*getattr(one, "types", ()), *getattr(one, "item_types", ())]
-        types += [getattr(one, name) for name in ("item_type", "key_type", "value_type") if hasattr(one, name)]
+            found.add(info.cls.__name__)
+            types += [field.type for field in info.fields]
+        types += [*getattr(info, "types", ()), *getattr(info, "item_types", ())]
+        types += [getattr(info, name) for name in ("item_type", "key_type", "value_type") if hasattr(info, name)]
     return frozenset(found)
 
 

@@ -38,7 +38,7 @@ class Takeover(msgspec.Struct, frozen=True, kw_only=True):
     data_ms: int
     at_ms: int
     jobs: tuple[str, ...] = ()
-    """Those that had to run again."""
+    """The jobs that had to run again."""
     has_returned: bool = False
     """The former engine has been the source again since then, so any live data that it has is newer."""
 
@@ -58,7 +58,7 @@ class Pool(msgspec.Struct, frozen=True, kw_only=True):
     volumes: tuple[str, ...] = ()
     """The volumes that are."""
     services: tuple[str, ...] = ()
-    """Those that mount any of them."""
+    """The services that mount any of the volumes."""
     source: str | None = None
     """The engine on which replicas use them."""
     targets: tuple[Target, ...] = ()
@@ -130,7 +130,7 @@ class PoolStep(msgspec.Struct, frozen=True):
 
 
 class HandoverStep(msgspec.Struct, frozen=True):
-    """The same for a handover (`state/copies/handovers.py`)."""
+    """A step in the handover of a pool (`state/copies/handovers.py`)."""
 
     verb: Literal["stop", "stopped", "hand-over", "give-up", "resume"]
     engine: str = ""

@@ -11,8 +11,9 @@ import msgspec
 
 Resource = Literal["data", "port", "name", "address", "subnet", "device", "room"]
 Phase = Literal["serving", "handed-over", "stopped", "returned"]
-"""serving: it runs, with its domains and proxied ports. handed-over: it runs, but its successors have those that they
-share with it. stopped: it was in the way of a successor. returned: it serves again, because the release has failed."""
+"""serving: it runs, with its domains and proxied ports. handed-over: it runs, but its successors have taken the domains
+and ports that they share with it. stopped: it was in the way of a successor. returned: it serves again, because the
+release has failed."""
 
 
 class Obstacle(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -26,7 +26,7 @@ class WebHost(msgspec.Struct, frozen=True, kw_only=True):
     host_id: str = ""
     addresses: tuple[str, ...] = ()
     translated: str = ""
-    """The one among them that no interface has. Its own network may not reach it."""
+    """The address that no interface has, because it is translated. The host's own network may not reach it."""
 
 
 class DnsState(msgspec.Struct, frozen=True, kw_only=True):

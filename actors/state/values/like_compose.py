@@ -1,4 +1,4 @@
-"""What a host needs to know to make the containers of a service like those of Docker Compose."""
+"""What a host needs to know to make a service's containers behave like Docker Compose's."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     hostnames: dict[int, str] = {}
     """By slot."""
     stopped_slots: tuple[int, ...] = ()
-    """Those whose containers somebody has stopped or removed. Their replicas wait."""
+    """The slots whose containers somebody has stopped or removed. Their replicas wait."""
     numbers: dict[int, int] = {}
     """The numbers of the containers in the additional slots that start-first has used. Others have their slot's."""
     starts_at_boot: bool = False

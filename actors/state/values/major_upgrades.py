@@ -52,8 +52,8 @@ class Switch(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 class Upgrade(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The last attempt to upgrade a service, which began with the log entry `number`.
 
-    template, group, engines: those of the service and its database then. reason: why it has failed. switch: the last
-    one, which may be that of an earlier attempt.
+    template, group, engines: what the service and its database had at that time. reason: why it has failed. switch: the
+    last switch, which may belong to an earlier attempt.
     """
 
     service: str

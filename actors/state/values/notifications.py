@@ -15,11 +15,11 @@ GRADES = ("warning", "error", "outage")
 
 
 class ToldProblem(msgspec.Struct, frozen=True, kw_only=True):
-    """A problem as receivers are told of it, so without secrets.
+    """A problem as receivers get it, which is without secrets.
 
     subject: what has the problem and how bad it is, as `CLUSTER/service/NAME/GRADE`, `CLUSTER/node/NAME/GRADE` or
-    `CLUSTER/KIND//GRADE`. Older versions omit the grade. name: that of the service or node. The other fields are those
-    of `ProblemView`.
+    `CLUSTER/KIND//GRADE`. Older versions omit the grade. name: the service's or node's name. The other fields are as in
+    `ProblemView`.
     """
 
     subject: str
@@ -79,12 +79,12 @@ class Notifying(msgspec.Struct, frozen=True, kw_only=True):
     waiting: tuple[Notification, ...] = ()
     """The oldest first."""
     past: tuple[PastProblem, ...] = ()
-    """Those of the last hour, the oldest first."""
+    """The problems that have ended in the last hour, oldest first."""
 
     @property
     def readers(self) -> tuple[Receiver, ...]:
         """The receivers that get notifications."""
-        return tuple([one for one in self.receivers if not one.is_heartbeat])
+        return tuple([receiver for receiver in self.receivers if not receiver.is_heartbeat])
 
 
 def divide_subject(problem: ToldProblem) -> tuple[str, int]:
@@ -99,7 +99,7 @@ def title_of(notification: Notification) -> str:
     """What has happened, in one line. An event contains it, so it is part of the replicated state."""
     if notification.state == "test":
         return "This is a test of Raftyard's notifications."
-    lines = list(dict.fromkeys([sentence_of(one, notification.state) for one in notification.problems]))
+    lines = list(dict.fromkeys([sentence_of(problem, notification.state) for problem in notification.problems]))
     return lines[0] if len(lines) == 1 else f"{lines[0]} And {len(lines) - 1} more."
 
 

@@ -31,7 +31,7 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True):
 
     resources: its resources besides `capacity` slots. platform: (os, arch), empty if unknown. drain_parallel: how
     many replicas of one service may move at the same time, 0 = all. drain_ms: the deadline of the drain on the
-    cluster clock, or None before the leader has set it, or if there is none. gpu_model: that of its GPUs, whose
+    cluster clock, or None before the leader has set it, or if there is none. gpu_model: the model of its GPUs, whose
     number is `resources["gpus"]`.
     """
 
@@ -57,7 +57,7 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True):
     host_id: str = ""
     """Which host runs it; empty: the first one, or the only process."""
     engine: str = ""
-    """The address of its own container engine; empty: that of its host."""
+    """The address of the node's own container engine. Empty means the host's engine."""
     moves_volumes: bool = False
     """Whether its drain also moves volumes."""
     is_restarting: bool = False
@@ -116,7 +116,7 @@ class ScaleStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class CronStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """The progress of a schedule. Times are those of leaders' wall clocks in ms since 1970.
+    """The progress of a schedule. Times come from leaders' wall clocks, in ms since 1970.
 
     decided_ms: all scheduled times up to this one have run, were skipped or were missed. None: a leader has to set
     the start. run_ms: the scheduled time of the last run, and started_ms: its start on the cluster clock.
@@ -135,8 +135,8 @@ class CronStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Lookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A deployment's question which image the service's name means now (`state/services/image_lookups.py`). index: that
-    of the deployment in the log. nodes: the numbers of those that have not answered. pulls: the registry is asked
+    """A deployment's question which image the service's name means now (`state/services/image_lookups.py`). index: the
+    deployment's log index. nodes: the numbers of the nodes that have not answered. pulls: the registry is asked
     whatever `pull_policy` is. problem: why a node could not answer; this is kept after the last answer."""
 
     index: int
@@ -291,8 +291,8 @@ class AssignedTasks(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     generation: int | None = None
     is_leaving: bool = False
     version: int = 0
-    """The version from whose template these tasks were created. `Assignments.templates` contains those that are not
-    simulated."""
+    """The version from whose template these tasks were created. `Assignments.templates` contains the templates that are
+    not simulated."""
 
 
 Listening = Literal["", "awaited", "required"]
@@ -314,7 +314,8 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     siblings: tuple[str, ...] = ()
     """All services of the stack, if it shares networks with others that may have services of the same names."""
     domain_ports: tuple[int, ...] = ()
-    """The ports in the replicas that domains lead to. 0: the default port, which that of the image may replace."""
+    """The ports in the replicas that domains route to. 0 means the default port, or else the port that the image
+    exposes."""
     is_job: bool = False
     allowed_writers: tuple[AllowedWriters, ...] = ()
     """For each mount that the host checks for other writers."""
@@ -388,7 +389,7 @@ class Assignments(msgspec.Struct, frozen=True, kw_only=True):
     kept_images: tuple[str, ...] = ()
     """Images that are not needed now, but by a rollback."""
     kept_slots: tuple[KeptSlot, ...] = ()
-    """Those on the node's engine."""
+    """The kept slots on the node's engine."""
     ranks: tuple[tuple[str, str], ...] = ()
     """(service, rank) for the whole cluster (`state/volumes/ranks.py`)."""
     open_ports: tuple[tuple[str, HostPort], ...] = ()

@@ -43,7 +43,7 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     id: int
     """Its position among the versions of its service, from 1."""
     release: int
-    """The one that has brought it. 0 if it is older than all releases."""
+    """The release that introduced this version, or 0 if it is older than all releases."""
     spec: ServiceSpec
     image: str = ""
     """As it was pinned. Empty until a host has resolved it."""

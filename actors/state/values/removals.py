@@ -43,7 +43,8 @@ class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True)
     until_ms: int | None = None
     """On the cluster clock. None until a leader has said what time it is."""
     brought_images: tuple[tuple[str, str], ...] = ()
-    """Those of the service, if the definition has the image that it ran last (`services/kept_images.py`)."""
+    """The images that were brought for the service, if the definition has the image that it ran last
+    (`services/kept_images.py`)."""
 
 
 class PreviousDeployment(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

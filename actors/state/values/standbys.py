@@ -56,7 +56,7 @@ ADOPTED = Group(epoch=0, primary=0)
 
 
 class Decision(msgspec.Struct, frozen=True, array_like=True):
-    """A step of a leader. Those of another epoch have no effect, so they may be late or repeated.
+    """A leader's decision. It has no effect in another epoch, so it may arrive late or twice.
 
     register: the `member` has this `disk`, which perhaps already `has_data` of the group. begin: the next epoch, or one
     far above `seen`. elect: the `member` leads from this `position`. protect: a standby has confirmed a commit. locate:
@@ -100,12 +100,12 @@ def with_item(items: tuple[_Item, ...], member: int, item: _Item) -> tuple[_Item
 
 
 class Database(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A service with standbys. Its `volume` has the same name on the `engines` of all members. That of a member
-    without a host is None. The place of the volume is the engine of the last primary.
+    """A service with standbys. Its `volume` has the same name on the `engines` of all members. A member without a host
+    has the engine None. The place of the volume is the engine of the last primary.
 
-    number: the log entry with which the group began. address: that of the primary's container. secret: from the first
-    disk ID, which only the kernel of a member knew. has_lost_place: the last primary has lost its disk, and has no
-    successor yet. data_mount: where members have their data in anonymous volumes, which earlier versions accepted.
+    number: the log entry with which the group began. address: the address of the primary's container. secret: from the
+    first disk ID, which only the kernel of a member knew. has_lost_place: the last primary has lost its disk, and has
+    no successor yet. data_mount: where members have their data in anonymous volumes, which earlier versions accepted.
 
     passed_over: the members that a user does not want as the next primary. rebuilding: a standby that a user wants to
     delete its data in this epoch.

@@ -15,10 +15,10 @@ IN_TRIAL = "this cluster was restored as a trial, and makes no backups"
 
 
 class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A backup of a volume. id: that of restic. time_ms: since 1970. node: where the data was. size_mib: None if it is
-    not known. is_replaced: a restore has replaced this data, so only a user can want it back. history: equal
-    for backups of the same directory, and another one once the volume was created again or has moved. lacks: the
-    paths below the volume whose files were in anonymous volumes. With any, the backup is incomplete."""
+    """A backup of a volume. id: restic's snapshot ID. time_ms: since 1970. node: where the data was. size_mib: None if
+    it is not known. is_replaced: a restore has replaced this data, so only a user can want it back. history: equal for
+    backups of the same directory, and another one once the volume was created again or has moved. lacks: the paths
+    below the volume whose files were in anonymous volumes. With any, the backup is incomplete."""
 
     id: str
     time_ms: int

@@ -19,7 +19,7 @@ class BackedUp(NamedTuple):
 
 def backed_up(services: ServiceTable) -> tuple[BackedUp, ...]:
     """All volumes with backups, with the names that they have on their engines."""
-    found = {one.volume: one for service in services.backed_up() for one in _of_service(service)}
+    found = {backup.volume: backup for service in services.backed_up() for backup in _of_service(service)}
     return tuple(found.values())
 
 
@@ -31,5 +31,5 @@ def _of_service(service: Service) -> list[BackedUp]:
             continue
         name = name_of(mounts[settings.volume], service.stack)
         names = [of_slot((name,), slot + 1)[0] for slot in range(service.replicas)] if SLOT in name else [name]
-        found += [BackedUp(one, service.name, settings) for one in names]
+        found += [BackedUp(name, service.name, settings) for name in names]
     return found

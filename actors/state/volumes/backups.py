@@ -20,7 +20,7 @@ from .restores import check_rests, end_restore
 def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) -> Outcome:
     """An engine should back up a volume, or do something with its backups."""
     nodes, name = tables.nodes, command.volume
-    known = {one.volume: one.settings for one in backed_up(tables.services)}
+    known = {backup.volume: backup.settings for backup in backed_up(tables.services)}
     if name not in known:
         hint = "add x-raftyard: {backup: ...} to the volume in the Compose file"
         raise Refused("no-backups", f"{name} has no backups; {hint}")

@@ -33,7 +33,7 @@ def record_directory(tables: ClusterTables, change: Change, command: RecordDirec
     else:
         del volumes.directories[path]
     with_data = [engine for engine, fingerprint in command.fingerprints if fingerprint]
-    if volumes.accepts_any_copy(path) and not all(volumes.moving.has_leftover(one, path) for one in with_data):
+    if volumes.accepts_any_copy(path) and not all(volumes.moving.has_leftover(other, path) for other in with_data):
         del volumes.places[path]  # Its data is not lost.
     places_changed(tables, change)
     return Outcome(services=True)

@@ -35,7 +35,7 @@ def drained(tables: ClusterTables) -> Iterator[tuple[str, str] | None]:
 def _leaving(tables: ClusterTables) -> tuple[str, ...]:
     """The engines of draining nodes that respond."""
     nodes = tables.nodes
-    leaving = [one.number for one in nodes.present() if one.moves_volumes and one.status == "ready"]
+    leaving = [node.number for node in nodes.present() if node.moves_volumes and node.status == "ready"]
     # Replicas can continue on another node of the same host without moving any data.
     stays = nodes.with_open_neighbour()
     return tuple([nodes.engine_of(number) for number in leaving if not stays[number]])

@@ -51,7 +51,9 @@ def adopt_listed_volumes(tables: ClusterTables) -> None:
 def expected_volumes(tables: ClusterTables, tasks: Tasks) -> dict[int, list[str]]:
     """List the volumes that must exist before these tasks start, by the number of their service."""
     expected: dict[int, list[str]] = {}
-    for task in tasks.before(TaskState.RUNNING) if tables.volumes.places else ():
+    if not tables.volumes.places:
+        return expected
+    for task in tasks.before(TaskState.RUNNING):
         names = [name for name in mounted_by(tables, task) if _is_expected(tables, name)]
         expected.setdefault(task.service, []).extend(names)
     return expected

@@ -109,7 +109,7 @@ def _follow_data(tables: ClusterTables, change: Change, record: BackupRecord) ->
 
 
 def see_directory(tables: ClusterTables, change: Change, command: SeeDirectory) -> Outcome:
-    """The same for a directory, which no engine lists."""
+    """Record whether a directory with backups has data. No engine lists directories, so each is reported by itself."""
     record, volumes = tables.backups.get(command.path), tables.volumes
     if record is None or not is_news(volumes, record, command):
         return Outcome(duplicate=True)

@@ -34,7 +34,8 @@ def connected(tables: ClusterTables, volume: str) -> tuple[str, ...]:
 
 
 def _used_together(service: Service, known: Collection[str]) -> Iterator[tuple[int, tuple[str, ...]]]:
-    """(slot, those of these volumes that its replica mounts). Slot 0 stands for all, if they have the same ones."""
+    """Yield each slot with the `known` volumes that its replica mounts. Slot 0 stands for all slots if they mount the
+    same volumes."""
     for version in dict.fromkeys([service.template, *older_templates(service)]):
         volumes = volumes_at(service, version)
         slots = [0]

@@ -129,7 +129,7 @@ def continue_move(tables: ClusterTables, change: Change, command: ContinueVolume
 def _together(tables: ClusterTables, move: VolumeMove) -> tuple[str, ...]:
     """The volumes at the source that have to move together now."""
     found = [other for volume in move.volumes for other in connected(tables, volume)]
-    return tuple(sorted(dict.fromkeys([one for one in found if tables.volumes.engines_with(one) != (move.target,)])))
+    return tuple(sorted(dict.fromkeys([name for name in found if tables.volumes.engines_with(name) != (move.target,)])))
 
 
 def _go_on(tables: ClusterTables, change: Change, move: VolumeMove) -> None:
@@ -177,7 +177,7 @@ def end_move(tables: ClusterTables, change: Change, command: EndVolumeMove) -> O
 def _is_drained(tables: ClusterTables, engine: str) -> bool:
     """Whether the volumes of an engine leave by themselves."""
     nodes = tables.nodes
-    return any(one.moves_volumes and nodes.engine_of(one.number) == engine for one in nodes.present())
+    return any(node.moves_volumes and nodes.engine_of(node.number) == engine for node in nodes.present())
 
 
 def _fail(tables: ClusterTables, change: Change, move: VolumeMove, why: str) -> Outcome:
@@ -219,12 +219,16 @@ def _tell_users(change: Change, kind: str, move: VolumeMove, **more: str) -> Non
 def volume_removed(tables: ClusterTables, change: Change, command: VolumeRemoved) -> Outcome:
     """An engine has deleted a leftover."""
     volumes = tables.volumes
-    found = [one for one in volumes.moving.leftovers.values() if (one.id, one.volume) == (command.id, command.volume)]
-    gone = [one for one in found if not one.is_kept]
-    for one in gone:
-        del volumes.moving.leftovers[one.engine, one.volume]
-        forget_copy(tables, one.engine, one.volume)
-        tell_engines(tables, change, one.engine)
+    found = [
+        leftover
+        for leftover in volumes.moving.leftovers.values()
+        if (leftover.id, leftover.volume) == (command.id, command.volume)
+    ]
+    gone = [leftover for leftover in found if not leftover.is_kept]
+    for leftover in gone:
+        del volumes.moving.leftovers[leftover.engine, leftover.volume]
+        forget_copy(tables, leftover.engine, leftover.volume)
+        tell_engines(tables, change, leftover.engine)
     return Outcome(duplicate=not gone, services=bool(gone))
 
 
@@ -234,9 +238,9 @@ def take_report(tables: ClusterTables, change: Change, reported: Tasks) -> None:
     if not leftovers:
         return
     for task in reported.running():
-        for one in _replaced(tables, mounted_by(tables, task), tables.nodes.engine_of(task.node)):
-            leftovers[one.engine, one.volume] = msgspec.structs.replace(one, is_kept=False)
-            tell_engines(tables, change, one.engine)
+        for leftover in _replaced(tables, mounted_by(tables, task), tables.nodes.engine_of(task.node)):
+            leftovers[leftover.engine, leftover.volume] = msgspec.structs.replace(leftover, is_kept=False)
+            tell_engines(tables, change, leftover.engine)
 
 
 def _replaced(tables: ClusterTables, volumes: tuple[str, ...], engine: str) -> Iterator[Leftover]:
@@ -244,9 +248,14 @@ def _replaced(tables: ClusterTables, volumes: tuple[str, ...], engine: str) -> I
     one that has not ended yet, and the new copy is still being made. Directories belong to the user, and stay."""
     moving = tables.volumes.moving
     volumes = tuple([volume for volume in volumes if volume not in moving.restoring and not is_directory(volume)])
-    for one in tuple(moving.leftovers.values()):
-        if one.is_kept and one.volume in volumes and one.engine != engine and not moving.is_arriving(one):
-            yield one
+    for leftover in tuple(moving.leftovers.values()):
+        if (
+            leftover.is_kept
+            and leftover.volume in volumes
+            and leftover.engine != engine
+            and not moving.is_arriving(leftover)
+        ):
+            yield leftover
 
 
 HANDLERS: Handlers = {

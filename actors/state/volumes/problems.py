@@ -25,7 +25,8 @@ class DataProblem(msgspec.Struct, frozen=True, kw_only=True):
     backups and no data. unread: the same, because its repository does not answer, for this `reason`.
     new, new-unread: like these two, but the volume has files that the cluster has never used.
 
-    where: `on node_1, which is down`. nodes: those with the data that is away. None if they have left the cluster.
+    where: `on node_1, which is down`. nodes: the nodes that have the data that is away. None if they have left the
+    cluster.
     """
 
     kind: Literal["away", "undecided", "stays", "divided", "copies", "missing", "unread", "new", "new-unread"]
@@ -120,7 +121,7 @@ def cannot_leave(service: Service, tables: ClusterTables) -> Away | None:
 def _away(service: Service, tables: ClusterTables, slots: list[int], *, moves: bool) -> Away | None:
     volumes = dict.fromkeys([of_slot(service.volumes, slot) for slot in slots])
     found = [find_away(tables.volumes, names, moves=moves) for names in volumes]
-    return found[0] if found and all(one is not None for one in found) else None
+    return found[0] if found and all(node is not None for node in found) else None
 
 
 class Away(Cause, frozen=True):

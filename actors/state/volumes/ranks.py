@@ -1,8 +1,8 @@
 """Ranks keep clients away from replicas that still run on replaced data, because nobody can stop them.
 
 A service's rank rises whenever it continues with other data on another host. Each host learns all ranks with its
-assignments, and its replicas have those that it knows. Only the highest rank gets traffic, as among the primaries of a
-database with standbys. A rank outlives its service, because a host without a server keeps repeating what it knew.
+assignments, and its replicas have the ranks that it knows. Only the highest rank gets traffic, as among the primaries
+of a database with standbys. A rank outlives its service, because a host without a server keeps repeating what it knew.
 """
 
 from __future__ import annotations
@@ -18,7 +18,11 @@ def raise_ranks(tables: ClusterTables, change: Change, volumes: Collection[str],
     """Outrank the replicas that use these volumes elsewhere. Call this before the volumes are placed on `engine`."""
     table = tables.volumes
     replaced = {name for name in volumes if set(table.engines_with(name)) - {engine}}
-    services = [one.name for one in tables.services if not (one.spec.standbys or replaced.isdisjoint(one.volumes))]
+    services = [
+        service.name
+        for service in tables.services
+        if not (service.spec.standbys or replaced.isdisjoint(service.volumes))
+    ]
     if services and tables.nodes.has_real and tables.rules >= Rules.REPLACED_DATA_IS_OUTRANKED:
         table.ranks = dict(sorted((table.ranks | {name: table.ranks.get(name, 0) + 1 for name in services}).items()))
         change.touch([node.number for node in tables.nodes.present() if node.runtimes])

@@ -1,4 +1,4 @@
-"""Replaces the data of a volume by that of a backup.
+"""Replaces a volume's data with a backup.
 
 Its replicas are stopped first, and none starts before this has succeeded or failed. Engines replace data only once all
 of the backup has arrived, so after a failure, replicas continue with what they had.
@@ -46,7 +46,9 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
     if record is None or snapshot is None:
         which = f"no backup {command.snapshot} of {name}" if command.snapshot else f"no backup of {name}"
         raise Refused("no-backup", f"there is {which}; list them with `raftyard volume backups {name}`")
-    if tables.rules >= Rules.BACKUPS_KNOW_THEIR_GAPS and all(one.volume != name for one in backed_up(tables.services)):
+    if tables.rules >= Rules.BACKUPS_KNOW_THEIR_GAPS and all(
+        backup.volume != name for backup in backed_up(tables.services)
+    ):
         raise Refused("no-backups", f"no service has the backup settings of {name}; deploy its stack with them first")
     ends_backup = tables.rules >= Rules.BACKUPS_HAVE_STEPS and record.job is not None and record.job.kind == "backup"
     if record.job is not None and nodes.is_reachable(record.job.engine) and not ends_backup:
@@ -97,10 +99,12 @@ def target_after_loss(tables: ClusterTables, name: str) -> str:
     """A node on which the replicas with a lost volume could continue: where their other volumes are, or the one with
     the most free slots. Empty if there is none."""
     nodes, volumes, group = tables.nodes, tables.volumes, connected(tables, name)
-    others = [engine for one in group for engine in volumes.engines_with(one) if nodes.is_reachable(engine)]
+    others = [engine for member in group for engine in volumes.engines_with(member) if nodes.is_reachable(engine)]
     possible = nodes.open & (nodes.using(*others) if others else ~nodes.using(*volumes.copies(name)))
     leftovers = volumes.moving.leftovers.values()
-    possible &= ~nodes.using(*[one.engine for one in leftovers if one.volume == name and not one.is_kept])
+    possible &= ~nodes.using(
+        *[leftover.engine for leftover in leftovers if leftover.volume == name and not leftover.is_kept]
+    )
     for node in nodes.emptiest_first(possible):
         if not why_not_there(tables, group, node):
             return node.name
@@ -130,7 +134,7 @@ def end_restore(
 ) -> Outcome:
     """Replicas continue: with the restored data, or with what they had."""
     nodes, volumes, name, problem = tables.nodes, tables.volumes, record.volume, command.problem
-    there = [one.name for one in nodes.with_engine(job.engine)]
+    there = [node.name for node in nodes.with_engine(job.engine)]
     node = job.node if job.node in there or not there else there[0]
     problem = problem or ("" if there else f"{node} has left")
     if problem:

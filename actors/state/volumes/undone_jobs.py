@@ -23,7 +23,7 @@ def repeat_jobs(tables: ClusterTables, change: Change, volumes: Collection[str],
     their names."""
     jobs = [job for job in _list_undone(tables, volumes, age_ms) if job.rerun != "due"]
     names = tuple([job.name for job in jobs])
-    waiting = [one for one in tables.services if not one.spec.is_job and _waits_for_any(one, names)]
+    waiting = [service for service in tables.services if not service.spec.is_job and _waits_for_any(service, names)]
     for service in (*jobs, *waiting):
         tables.stop_or_lose(change, tables.replicas_of(service))
     for job in jobs:
@@ -58,12 +58,16 @@ def _list_undone(tables: ClusterTables, volumes: Collection[str], age_ms: float)
 
 def _list_needed(services: ServiceTable) -> list[Service]:
     needed = {name for service in services for name in service.spec.depends_on}
-    return [one for one in services if one.name in needed and one.spec.is_job and not one.spec.is_cron and one.replicas]
+    return [
+        service
+        for service in services
+        if service.name in needed and service.spec.is_job and not service.spec.is_cron and service.replicas
+    ]
 
 
 def _find_data(services: ServiceTable, job: Service) -> set[str]:
-    """Find the volumes that a job may change: its own, and those of all services that it depends on. If there are none,
-    it may connect to any service of its stack."""
+    """Find the volumes that a job may change: its own, and the volumes of all services that it depends on. If there are
+    none, it may connect to any service of its stack."""
     reached = list_with_dependencies(services, job)
     if not any(service.volumes for service in reached):
         reached = list(services.of_stack(job.stack))
