@@ -1,4 +1,4 @@
-"""The one loop with which clients, commands and scenarios wait, in real or in virtual time."""
+"""The only polling loop. Clients, commands and scenarios wait with it, in real or virtual time."""
 
 from __future__ import annotations
 

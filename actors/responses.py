@@ -71,7 +71,7 @@ class CallView(TypedDict):
     clusters: NotRequired[dict[str, str]]
     """The IDs of the nested clusters that it creates, by service."""
     container: NotRequired[dict[str, Any]]
-    """This and the following fields are those of the request."""
+    """This field and the following ones come from the request."""
     containers: NotRequired[list[dict[str, Any]]]
     replicas: NotRequired[int]
 
@@ -373,7 +373,7 @@ class ServiceSummary(TypedDict):
     data: NotRequired[list[DataView]]
     """Only if its replicas write to volumes or directories."""
     like_compose: NotRequired[bool]
-    """Only if its containers are like those of Docker Compose, as after `raftyard up`."""
+    """Present if its containers behave like Docker Compose's, as after `raftyard up`."""
     stopped_replicas: NotRequired[int]
     """Only while replicas wait because somebody has stopped or removed their containers."""
     image_has_volumes: NotRequired[bool]
@@ -542,9 +542,9 @@ class ServiceDetail(ServiceSummary, VersionOutcome):
     autoscale: NotRequired[AutoscaleView]
     cron: NotRequired[CronView]
     pull: NotRequired[PullView]
+    """Present while an engine pulls the image that replicas wait for."""
     pull_problem: NotRequired[str]
     """Why a host has not got the image for an update yet. It tries again."""
-    """While an engine pulls the image that replicas wait for."""
     ports: NotRequired[list[PortView]]
     notes: NotRequired[list[ProblemView]]
     """What the user should know about a change, in the response to it."""
@@ -670,7 +670,7 @@ class ReplicaView(TypedDict):
     last_end: NotRequired[ReplicaEnd]
     published_ports: NotRequired[list[PublishedPortView]]
     ports: NotRequired[list[str]]
-    """The same in words: 0.0.0.0:8080->80/tcp (proxy)."""
+    """The published ports as text: 0.0.0.0:8080->80/tcp (proxy)."""
     task: NotRequired[int]
     """Its current task, if it has one. The remaining fields are as in a task."""
     node: NotRequired[str]
@@ -741,7 +741,7 @@ class ChannelView(TypedDict):
     taken: int
     """How many bytes of input were taken in total. The next input begins there."""
     exit_code: int | None
-    """That of the command, once it has ended and nothing follows."""
+    """The command's exit code, once it has ended and no more output follows."""
     problem: str
     """Why there is no exit code of the command, or where it is from."""
 
@@ -933,7 +933,7 @@ class ServiceBuild(TypedDict):
     image: str
     force_update: int
     undone: list[str]
-    """Those that the user has rolled back: the ID of an upload, or else its `force_update`."""
+    """The builds that the user has rolled back, each as the ID of its upload, or else its `force_update`."""
 
 
 class ReleaseList(TypedDict):
@@ -1048,7 +1048,7 @@ class VolumeCopy(TypedDict):
     """The data that one engine has of a volume."""
 
     nodes: list[str]
-    """Those that use this engine."""
+    """The nodes that use this engine."""
     data: Literal["current", "other", "undecided", "old"]
     """current: replicas use it. undecided: several copies exist, and none has been chosen. old: the volume has moved
     away, and no replica has run with the new copy yet."""
@@ -1078,7 +1078,7 @@ class VolumeMoveView(TypedDict):
     volumes: list[str]
     """All that move together, because services use them together."""
     services: list[str]
-    """Those that continue on the other node."""
+    """The services that continue on the other node."""
     problem: str
 
 
@@ -1087,7 +1087,7 @@ class BackupSummary(TypedDict):
 
     count: int
     age_s: int | None
-    """That of the newest backup. None if there is none."""
+    """The age of the newest backup, or None if there is no backup."""
     is_overdue: bool
     """Whether more than one was due since then."""
     checked_age_s: int | None
@@ -1141,7 +1141,7 @@ class VolumeSummary(TypedDict):
     nodes: list[str]
     where: str
     services: list[str]
-    """Those that mount it."""
+    """The services that mount the volume."""
     copies: list[VolumeCopy]
     move: VolumeMoveView | None
     backups: NotRequired[BackupSummary]
@@ -1206,14 +1206,14 @@ class VolumeBackups(TypedDict):
 
     name: str
     service: str
-    """The one with the settings. Empty if none has them any more."""
+    """The service that has the backup settings. Empty if no service has them any more."""
     to: str
     under_way: str
     """`backup`, `check`, `list`, `restore`, or empty."""
     problem: str
     """Why the last backup has failed. Empty if it has not."""
     restore_problem: str
-    """The same for the last time that a backup was restored."""
+    """Why the last restore has failed. Empty if it has not."""
     cleanup_problem: NotRequired[str]
     """Why `keep` could not be applied after the last backup."""
     restored_from: NotRequired[str]
@@ -1435,7 +1435,7 @@ class DrainFacts(TypedDict):
     max_parallel: int
     deadline_in_s: float | None
     replicas_left: int
-    """Those that have not moved yet."""
+    """The number of replicas that have not moved yet."""
     stays: list[str]
     """The services that stay until their data has been moved."""
     moves_volumes: bool
@@ -1545,7 +1545,7 @@ class MachineLoss(TypedDict):
 
     stops: list[str]
     """The services that could not continue elsewhere, because of their data, their placement, or a lack of room.
-    For a machine that is down already: those whose data is there."""
+    If the machine is already down, these are the services whose data is there."""
     interrupts: list[str]
     """The services that would be away until they have started elsewhere."""
     without_backup: list[str]
@@ -1637,7 +1637,7 @@ class CertificateView(TypedDict):
     """The first of these domains."""
     names: list[str]
     source: str
-    """`own`: added by a user; `acme`: from the authority in CERTIFICATES; `local`: from that of the cluster."""
+    """`own`: added by a user; `acme`: from the authority in CERTIFICATES; `local`: from the cluster's own authority."""
     expires_at: str
     has_expired: bool
 
@@ -1826,7 +1826,7 @@ class NodeDetail(NodeFacts, NodeMachine):
     parent_node: NotRequired[str]
     """For nested clusters: the parent's node on which this one runs."""
     networks: NotRequired[list[str]]
-    """The networks of stacks that span hosts, as far as they exist on that of the node."""
+    """The networks that span hosts, and exist on this node's host."""
     log: NotRequired[list[LogEntry]]
     loads: NotRequired[dict[str, dict[str, int]]]
     """The number of replicas by service call and node."""
@@ -1924,7 +1924,7 @@ class ServiceLoad(TypedDict):
     stack: NotRequired[str]
     cluster: NotRequired[NestedView]
     service_id: NotRequired[str]
-    """This field and the following ones are those of the service call, as in CallView."""
+    """This field and the following ones come from the service call, as in CallView."""
     status: NotRequired[str]
     log_index: NotRequired[int | None]
 
@@ -1980,7 +1980,7 @@ class PendingView(TypedDict):
 
 
 class ClusterDetail(ClusterView):
-    """Also the last service call, those that wait, the load of each node, and totals."""
+    """A cluster with its last service call, the waiting calls, the load of each node, and totals."""
 
     last_call: CallView | None
     calls_waiting: list[CallView]
@@ -2058,9 +2058,9 @@ class ClusterMetrics(TypedDict):
     counts: ClusterCounts | None
     """None if no node here knows them: without a leader, or on a host that only runs replicas."""
     databases: dict[str, StandbysView]
-    """Those with standbys, by service. Empty unless the leader is on this host."""
+    """The databases with standbys, by service. Empty unless the leader is on this host."""
     pools: dict[str, PoolView]
-    """The same for stacks with copies."""
+    """The pools of stacks with copies, by stack. Empty unless the leader is on this host."""
     replicas: list[ReplicaMetrics]
     ports: list[PortMetrics]
     exits: dict[str, tuple[int, int]]

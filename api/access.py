@@ -22,7 +22,7 @@ Need = Literal["nothing", "read", "own-read", "own-deploy", "own-part", "own-req
 """nothing: no token at all, because the Guard has none for these paths (security.py). own-read, own-deploy: to read or
 change the stack or service in the path, for which the right to deploy that stack is also enough. own-part: the answer
 only concerns the stacks that the caller may see. own-exec: to deploy the stack of the service in the path, and to run
-commands. exec: to run commands, in all replicas or those of their stacks, which the cluster checks.
+commands. exec: to run commands, either in all replicas or only in the caller's stacks, which the cluster checks.
 own-requests: to deploy a stack, whose requests are then the only ones in the answer."""
 
 
@@ -46,7 +46,7 @@ class Tokens(Protocol):
 
 
 class Caller(NamedTuple):
-    """The person or program that sends a request. `rights` are those of a token: `read`, `admin`, `exec`,
+    """The person or program that sends a request. `rights` come from a token: `read`, `admin`, `exec`,
     `deploy:STACK` and `deploy:CLUSTER/STACK`."""
 
     name: str = ""
@@ -74,7 +74,7 @@ class Caller(NamedTuple):
 
     @property
     def commands_all(self) -> bool:
-        """Whether they may run commands in all replicas. Otherwise, at most in those of the stacks that they deploy."""
+        """Whether the caller may run commands in all replicas, and not just in the stacks that they deploy."""
         deploys = any(right.startswith(DEPLOY) for right in self.rights)
         return self.is_admin or ("exec" in self.rights and (self.reads_all or not deploys))
 

@@ -30,7 +30,7 @@ def key_of(token: str) -> str:
 
 
 def proof(side: Literal["client", "server"], key: str, certificate: bytes) -> str:
-    """What this side sends. `certificate` is that of the server, in DER."""
+    """The proof that this side sends. `certificate` is the server's certificate, in DER."""
     text = f"raftyard {side} ".encode() + hashlib.sha256(certificate).digest()
     return hmac.new(key.encode(), text, hashlib.sha256).hexdigest()
 

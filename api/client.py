@@ -289,9 +289,9 @@ class Client(OutputVerbs):
         move_volumes: bool = False,
         within: Within = None,
     ) -> list[NodeFacts]:
-        """Move the replicas of nodes elsewhere, and assign no new ones until `activate`. Those with data that no other
-        node has stay, unless `move_volumes` moves it, too. With `within`, wait until the replicas run elsewhere and
-        visitors have left; each answer then has the `verdict`, which says what a reboot would stop."""
+        """Move the replicas of nodes elsewhere, and assign no new ones until `activate`. A replica stays if no other
+        node has its data, unless `move_volumes` moves the data, too. With `within`, wait until the replicas run
+        elsewhere and visitors have left; each answer then has the `verdict`, which says what a reboot would stop."""
         body = make_drain_body(max_parallel, None if deadline is None else seconds(deadline), move_volumes)
         change, reader = self._begin_change("drain", within), DrainReader(self)
         if within is not None:

@@ -1,5 +1,5 @@
-"""What a server that other machines can reach does with requests before anything else: it refuses those without
-encryption, and proves to clients that its certificate is its own."""
+"""The first checks of a server that other machines can reach: it refuses unencrypted requests, and proves to clients
+that its certificate is its own."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Unencrypted(Problem):
 
 
 class Moved(Unencrypted):
-    """The same, for a browser that has sent no token yet."""
+    """Redirects a browser to HTTPS. It has sent no token yet, so nothing has leaked."""
 
     status = 307
 
@@ -38,7 +38,7 @@ def with_https(
     *,
     plain_http: bool,
 ) -> WSGIApplication:
-    """Wrap `app`. `certificate` is the server's, in DER, and `proof_keys` returns those of all valid tokens
+    """Wrap `app`. `certificate` is the server's, in DER, and `proof_keys` returns the keys of all valid tokens
     (certificate_proof.key_of). plain_http: whether other machines may send requests without encryption."""
 
     def checked(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:

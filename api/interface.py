@@ -37,7 +37,7 @@ class Page(NamedTuple):
 
 class LogLines(NamedTuple):
     """Lines as schemas.LogLine, ordered by time; the number of replicas that were asked; for each task the time of its
-    last line, from which another query can continue; and whether nothing was left out. The other fields are those of
+    last line, from which another query can continue; and whether nothing was left out. The other fields are as in
     schemas.LogMetadata."""
 
     lines: list[Answer]
@@ -65,7 +65,7 @@ class HostMetrics(NamedTuple):
     clusters: list[Answer]
     """responses.ClusterMetrics"""
     disk: tuple[int, int] | None
-    """The bytes of the data directory, and those that are free on its disk. None if nothing is stored."""
+    """The size of the data directory and the free space on its disk, in bytes. None if nothing is stored."""
 
 
 class Event(Protocol):

@@ -80,7 +80,7 @@ class Rights:
             raise _refusal(need, caller, f"{method} {req.path}", params)
 
     def _owns(self, need: Need, caller: Caller, params: Mapping[str, Any]) -> bool:
-        """Whether the caller may deploy the stack in the path, or that of the service in the path."""
+        """Whether the caller may deploy the stack that the path names, directly or through one of its services."""
         cluster = params.get("cluster", "")
         stacks = caller.stacks_in(cluster) or ()
         if need in ("own-exec", "exec") and "exec" not in caller.rights:

@@ -49,7 +49,7 @@ MAX_HEADER_BYTES = 32 << 10
 MAX_CONNECTIONS = 20_000
 # Open files that connections leave for the rest of the program: databases, logs, engines.
 OTHER_FILES = 256
-# When there are too many connections, those that have been idle for this long are closed.
+# When there are too many connections, any that has been idle for this long is closed.
 SPARE_IDLE_S = 5
 BACKLOG = 1024
 IDLE_TIMEOUT_S = 60
@@ -222,8 +222,8 @@ class _Listener(TcpWSGIServer):  # type: ignore[misc]
         return is_listening
 
     def maintenance(self, now: float) -> None:
-        """Close connections whose clients have been silent for too long. Waitress would also close those of streams
-        that have nothing to send, because it considers their requests complete."""
+        """Close connections whose clients have been silent for too long. Waitress would also close streams that have
+        nothing to send, because it considers their requests complete."""
         for channel in tuple(self.active_channels.values()):
             if channel.last_activity < now - IDLE_TIMEOUT_S and channel.waits_for_client():
                 channel.will_close = True

@@ -47,7 +47,8 @@ class Invalid(Failed):
 
 def failed_by(error: errors.RaftyardError, label: str = "") -> Failed:
     """Turn an error into the message and exit code of a command. `label` names the file that was sent."""
-    text, hint = f"{label}: {error}" if label else str(error), _hint(error)
+    text = f"{label}: {error}" if label else str(error)
+    hint = _hint(error)
     match error:
         case NoServer():
             return Failed(f"{text}; {_advise_on_missing_server()}", _UNREACHABLE)

@@ -19,14 +19,14 @@ _PLAIN = re.compile(r"[^\s\\'\"#]*")
 def variables_in(text: str, file: object = SETTINGS) -> dict[str, str]:
     """Raises Invalid for a line that would have no effect."""
     found = {}
-    for one in parse_stream(io.StringIO(text)):
-        if is_wrong(one):
-            before = one.original.string.removesuffix(one.original.string.lstrip())
-            line = one.original.line + before.count("\n")
+    for binding in parse_stream(io.StringIO(text)):
+        if is_wrong(binding):
+            before = binding.original.string.removesuffix(binding.original.string.lstrip())
+            line = binding.original.line + before.count("\n")
             # Without its text, which may contain a token.
             raise Invalid(f"{file}:{line}: expected NAME=VALUE; close its quotes, or begin a comment with #")
-        if one.key is not None:
-            found[one.key] = one.value or ""
+        if binding.key is not None:
+            found[binding.key] = binding.value or ""
     return found
 
 
@@ -45,7 +45,7 @@ def line_of(name: str, value: str) -> str:
 def with_setting(text: str, name: str, value: str) -> str:
     """The text with this setting in its place, or at the end."""
     line = line_of(name, value)
-    if all(one.key != name for one in parse_stream(io.StringIO(text))):
+    if all(binding.key != name for binding in parse_stream(io.StringIO(text))):
         return f"{text.rstrip()}\n\n{line}"
     return with_lines(text, lambda one: line if one.key == name else None)
 
@@ -53,7 +53,7 @@ def with_setting(text: str, name: str, value: str) -> str:
 def with_lines(text: str, replacement: Callable[[Binding], str | None]) -> str:
     """The text in which lines are replaced, unless their replacement is None. Empty lines before them stay."""
     parts = []
-    for one in parse_stream(io.StringIO(text)):
-        old, new = one.original.string, replacement(one)
+    for binding in parse_stream(io.StringIO(text)):
+        old, new = binding.original.string, replacement(binding)
         parts.append(old if new is None else old.removesuffix(old.lstrip()) + new)
     return "".join(parts)

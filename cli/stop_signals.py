@@ -13,7 +13,7 @@ _SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
 
 class Stopped(KeyboardInterrupt):
-    """A signal to end the command. `number` is that of the signal."""
+    """A signal has ended the command. `number` is the signal's number."""
 
     def __init__(self, number: int) -> None:
         super().__init__(number)

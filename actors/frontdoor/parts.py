@@ -1,4 +1,4 @@
-"""Creates the parts of a front door, and connects those that use each other."""
+"""Creates the parts of a front door, and connects the parts that use each other."""
 
 from __future__ import annotations
 

@@ -13,8 +13,8 @@ NEVER = -1
 
 
 class SentAssignments:
-    """By number of the node. Versions are those of its assignments, and times are in nanoseconds of the leader's
-    clock."""
+    """What the leader has sent to each node, by the node's number. A version is a version of the node's assignments,
+    and times are nanoseconds on the leader's clock."""
 
     def __init__(self) -> None:
         self._confirmed: Ints = np.zeros(0, dtype=np.int64)

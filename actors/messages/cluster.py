@@ -75,7 +75,7 @@ class LeaderView(Message, frozen=True, kw_only=True, gc=False):
     hosts: Hosts = Hosts()
     """In cluster 0."""
     rules: int = 0
-    """Those in effect (`commands.RULES`)."""
+    """The log rules in effect (`commands.RULES`)."""
     version: int = 0
     """Of the cluster, as in ClusterSpec. 0: not specified."""
     last_service: int | None = None
@@ -114,7 +114,7 @@ class ServicesWait(Message, frozen=True, kw_only=True, gc=False):
 
 class EventReport(Message, frozen=True, kw_only=True, gc=False):
     """From the leader to the front door, for the event log: the events of an entry. A new leader sends all that the
-    state has as unreported, and the front door ignores those that it already has."""
+    state has as unreported, and the front door ignores duplicates."""
 
     node: str
     term: int
@@ -240,7 +240,7 @@ class AskLosses(Message, frozen=True, kw_only=True, gc=False):
 
 class AskMetrics(Message, frozen=True, kw_only=True, gc=False):
     """From a front door to a node, an engine or the PortPublisher on the same host: its metrics, as the value of a
-    `NodeAnswer`. With `counts_services`, a node adds those of the whole cluster, if it knows them. Engines know the
+    `NodeAnswer`. With `counts_services`, a node adds the whole cluster's metrics, if it knows them. Engines know the
     cluster by another name: `cluster`."""
 
     ref: int

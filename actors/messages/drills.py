@@ -38,7 +38,7 @@ class TakeHostOut(Message, frozen=True, kw_only=True, gc=False):
 
 class HostOutage(Message, frozen=True, kw_only=True, gc=False):
     """What a host drops for some time: all packets to and from these `peers`, except for TCP with the `spared_ports`,
-    and those that other machines send to `closed_ports`."""
+    and all packets that other machines send to `closed_ports`."""
 
     for_s: float
     peers: tuple[str, ...]

@@ -52,8 +52,8 @@ class MemberList(Message, frozen=True, kw_only=True, gc=False):
 
 
 class MemberVersion(Message, frozen=True, kw_only=True, gc=False):
-    """From a member to one in another process: the version of the state machine in its program. A leader `asks` for
-    that of the recipient."""
+    """From a member to one in another process: the version of the state machine in its program. A leader `asks` for the
+    recipient's version."""
 
     member: str
     version: int

@@ -57,15 +57,15 @@ class Gate(Message, frozen=True, kw_only=True, order=True, gc=False):
     port: int
     key: str
     certificate: str = ""
-    """That of its proxy, in PEM. Empty if the proxy has an earlier version, which cannot encrypt."""
+    """The certificate of its proxy, in PEM. Empty if the proxy is too old to encrypt."""
     reads_siv: bool = False
     """Whether the running proxy has loaded AES-SIV for datagrams."""
 
 
 class OfferedPort(Message, frozen=True, kw_only=True, gc=False):
     """A published port of a service that has replicas on the sender's host. `is_served`: one of them is healthy.
-    `number` is where a port without a fixed number listens there, or 0 if it does not. `rank` is that of the replicas
-    which serve it, if the service has standbys, or its data was ever replaced."""
+    `number` is where a port without a fixed number listens there, or 0 if it does not. `rank` is the rank of the
+    replicas that serve it, if the service has standbys, or its data was ever replaced."""
 
     cluster: str
     service: str
@@ -79,8 +79,8 @@ class OfferedPort(Message, frozen=True, kw_only=True, gc=False):
 
 
 class OfferPorts(Message, frozen=True, kw_only=True, gc=False):
-    """The PortPublisher of a host to those of the others, repeatedly: all ports for which they can forward clients to
-    it."""
+    """From a host's PortPublisher to the other hosts' publishers, repeatedly: all ports whose clients they can forward
+    to it."""
 
     reply_to: str
     ports: tuple[OfferedPort, ...]

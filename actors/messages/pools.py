@@ -39,7 +39,7 @@ class LeaseRenewed(Message, frozen=True, kw_only=True, gc=False):
 
 
 class OfferSnapshot(Message, frozen=True, kw_only=True, gc=False):
-    """From the keeper of a source to that of a target, repeated until the snapshot has arrived. The source can send the
+    """From a source's keeper to a target's keeper, repeated until the snapshot has arrived. The source can send the
     changes since any of the `bases`. Once it `has_begun`, a target that has restarted cannot continue."""
 
     reply_to: str
@@ -49,7 +49,7 @@ class OfferSnapshot(Message, frozen=True, kw_only=True, gc=False):
     used_mib: int
     has_begun: bool = False
     current_ms: int = 0
-    """The last time at which the live data was found to be that of the snapshot."""
+    """The last time at which the live data was found to equal the snapshot."""
 
 
 class SnapshotChunk(Message, frozen=True, kw_only=True, gc=False):

@@ -46,7 +46,7 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     is_first: bool = False
     """The repository may be created, because no backup of the volume is known."""
     runtime: str = ""
-    """That of the replicas with this volume, whose engine does it if none has the volume yet."""
+    """The runtime of the replicas with this volume. Its engine does the job if no engine has the volume yet."""
     first_round: int = 1
     """The round of a copy that may copy everything. Later ones continue from the previous one."""
     move: int = 0
@@ -105,7 +105,7 @@ class VolumeJobStatus(Message, frozen=True, kw_only=True, gc=False):
     """The number of older backups that `snapshots` omits."""
     ssh_key: SshKey | None = None
     empty: tuple[AnonymousPath, ...] = ()
-    """Those of the job's `anonymous` volumes that have no files."""
+    """The job's `anonymous` volumes that have no files."""
     cleanup_problem: str = ""
 
 
@@ -149,8 +149,8 @@ class EngineOutage(Message, frozen=True, kw_only=True, gc=False):
 
 
 class Report(Message, frozen=True, kw_only=True, gc=False):
-    """The states of a node's tasks at `version` of its assignments, which is -1 before the first ones. `incarnation`
-    is that of the agent, and `updates` are as in the command `ReportTasks`. `change` counts changes that were not
+    """The states of a node's tasks at `version` of its assignments, which is -1 before the first ones. `incarnation` is
+    the agent's incarnation, and `updates` are as in the command `ReportTasks`. `change` counts changes that were not
     caused by assignments, which are repeated until they are acknowledged."""
 
     node: str
@@ -163,7 +163,7 @@ class Report(Message, frozen=True, kw_only=True, gc=False):
     has_lost_engine: bool = False
     """The node's own container engine no longer responds."""
     images: tuple[ImageStatus, ...] = ()
-    """Those of versions without tasks on the node, and those that may be in no registry."""
+    """The images of versions without tasks on the node, and the images that may be in no registry."""
     jobs: tuple[VolumeJobStatus, ...] = ()
     outage: EngineOutage | None = None
     visits: tuple[tuple[str, int], ...] = ()
@@ -181,7 +181,7 @@ class ReportAcknowledged(Message, frozen=True, kw_only=True, gc=False):
 
 class Beat(Message, frozen=True, kw_only=True, gc=False):
     """The leader asks whether a node is reachable. Members of the consensus answer Raft's heartbeats instead. The
-    node has no state of its own, so `load` and `capacity`, in slots, are those that were agreed on."""
+    node has no state of its own, so `load` and `capacity`, in slots, are the values from the log."""
 
     leader: str
     term: int
@@ -217,7 +217,7 @@ class ServiceUsage(Message, frozen=True, kw_only=True, gc=False):
 
 
 class UsageReport(Message, frozen=True, kw_only=True, gc=False):
-    """The answer of a node to `MeasureUsage`. In that of its agent, `node` is empty."""
+    """A node's answer to `MeasureUsage`. When its agent answers, `node` is empty."""
 
     node: str
     term: int
@@ -259,7 +259,7 @@ class RunTasks(Message, frozen=True, kw_only=True, gc=False):
 
 
 class AgentReport(Message, frozen=True, kw_only=True, gc=False):
-    """The states of all tasks of `version`, and of those that were stopped since the previous report. Version -1:
+    """The states of all tasks of `version`, and of the tasks that were stopped since the previous report. Version -1:
     this incarnation of the agent has no assignments yet."""
 
     version: int
@@ -310,9 +310,9 @@ class AskAnswerCounts(Message, frozen=True, kw_only=True, gc=False):
     cluster: str
     versions: tuple[tuple[int, int], ...]
     with_paths: bool = False
-    """Earlier versions cannot read samples that have them."""
+    """Whether the sender can read samples with paths, which earlier versions cannot."""
     with_errors: bool = False
-    """The same for the errors of each path."""
+    """Whether the sender can also read the errors of each path."""
 
 
 class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):
@@ -345,7 +345,7 @@ class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
     """Only lines that contain this text, ignoring case and colour codes."""
     slot: int | None = None
     stacks: tuple[str, ...] | None = None
-    """Of removed replicas, only those of these stacks."""
+    """If given, removed replicas only count if they belonged to one of these stacks."""
     with_ended: bool = False
     """Include everything that is stored on the disk about removed replicas."""
     is_previous: bool = False
@@ -359,7 +359,7 @@ class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
 
 class ReadOutput(OutputSelection, frozen=True, kw_only=True, gc=False):
     """To an engine: read a page of the selected output. The answer is a `NodeAnswer` with an `OutputPage`. An
-    EngineSwitch answers with `{"pages": those of its engines by name}`."""
+    EngineSwitch answers with `{"pages": {ENGINE: PAGE}}`."""
 
     ref: int
     reply_to: str

@@ -68,7 +68,7 @@ NOBODY = Author()
 class NodeSpec(Message, frozen=True, kw_only=True, gc=False):
     """A node as requested: `capacity` is in slots. A node without a port can only be reached through its cluster.
 
-    `resources` are those of a nested cluster's node besides slots: what its replica reserved.
+    In a nested cluster, `resources` are what the node's replica has reserved, besides slots.
     """
 
     name: str

@@ -18,10 +18,15 @@ def list_paths(paths: StrPath | Sequence[StrPath]) -> list[str]:
 
 def format_variables(variables: Mapping[str, object] | None) -> dict[str, str]:
     """Convert the values of variables to texts, as the server does."""
-    return {
-        name: "" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
-        for name, value in (variables or {}).items()
-    }
+    texts = {}
+    for name, value in (variables or {}).items():
+        if value is None:
+            texts[name] = ""
+        elif isinstance(value, bool):
+            texts[name] = str(value).lower()
+        else:
+            texts[name] = str(value)
+    return texts
 
 
 def name_stack(document: Mapping[str, Any], name: str | None, env_files: Sequence[str]) -> str:
@@ -63,7 +68,11 @@ def _escape_dollars(value: Any) -> Any:
 
 def describe_namesakes(verb: str, name: str, services: Iterable[Mapping[str, Any]]) -> str | None:
     """Warn that a new service has the name that one of these has in its Compose file. None if it does not."""
-    meant = [one["name"] for one in services if "stack" in one and one["name"] == f"{one['stack']}_{name}"]
+    meant = [
+        service["name"]
+        for service in services
+        if "stack" in service and service["name"] == f"{service['stack']}_{name}"
+    ]
     if not meant:
         return None
     return f"{verb} creates the new service {name}; to change the service of a stack, write {' or '.join(meant)}"

@@ -17,7 +17,8 @@ class OrderMembers(Message, frozen=True, kw_only=True, gc=False):
 
 
 class MembersReport(Message, frozen=True, kw_only=True, gc=False):
-    """The same way back, also after each change: all members that should run on a node."""
+    """From an engine through its agent and node to the leader: all members that should run on the node. It answers
+    `OrderMembers`, and is also sent after each change."""
 
     node: str
     members: tuple[MemberStatus, ...]

@@ -21,11 +21,11 @@ def not_allowed(refusal: str, needed: Allowance, command: str = "") -> NotAllowe
 def with_joint_setting(refusals: Mapping[str, NotAllowed]) -> dict[str, NotAllowed]:
     """Give all refusals that a setting would end the same one, so that one restart is enough. They are by service."""
     needed = Allowance()
-    for one in refusals.values():
-        needed |= one.needed or Allowance()
+    for refused in refusals.values():
+        needed |= refused.needed or Allowance()
     return {
-        service: one if one.needed is None else not_allowed(one.refusal, needed, one.command)
-        for service, one in refusals.items()
+        service: refused if refused.needed is None else not_allowed(refused.refusal, needed, refused.command)
+        for service, refused in refusals.items()
     }
 
 

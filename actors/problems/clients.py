@@ -59,17 +59,19 @@ def client_problems(engines: Sequence[ClientFacts]) -> list[ProblemView]:
     """A closed port explains why its clients get no replica."""
     ports: dict[str, dict[int, list[tuple[str, Listeners]]]] = {}
     for engine in engines:
-        for one in engine.get("listeners", ()):
-            ports.setdefault(one["service"], {}).setdefault(one["port"], []).append((engine["kind"], one))
+        for listener in engine.get("listeners", ()):
+            ports.setdefault(listener["service"], {}).setdefault(listener["port"], []).append(
+                (engine["kind"], listener)
+            )
     found = [closed for service, own in ports.items() if (closed := _closed_port(service, own)) is not None]
-    explained = {one["service"] for one in found if one["severity"] == "error"}
+    explained = {view["service"] for view in found if view["severity"] == "error"}
     found += [failure for failure in _failing(engines) if failure["service"] not in explained]
     return [*found, *find_failing_replicas([report for engine in engines for report in engine.get("paths", ())])]
 
 
 def _closed_port(service: str, ports: dict[int, list[tuple[str, Listeners]]]) -> ProblemView | None:
     """The problem of the port that matters most: one in use, then the one that is closed for longest."""
-    closed = [(kind, one) for reports in ports.values() for kind, one in reports if one["closed"]]
+    closed = [(kind, listener) for reports in ports.values() for kind, listener in reports if listener["closed"]]
     if not closed:
         return None
     kind, worst = max(closed, key=lambda item: _rank_port(item[1]))
@@ -79,8 +81,11 @@ def _closed_port(service: str, ports: dict[int, list[tuple[str, Listeners]]]) ->
     sockets = worst.get("sockets", [])
     is_local = is_only_local(port, sockets)
     reason = say_where_it_listens(port, sockets, ports) or _guess_cause(kind, port)
-    serving, failing = sum(one["open"] for _, one in ports[port]), sum(one["closed"] for _, one in ports[port])
-    has_other = any(one["open"] for number, reports in ports.items() if number != port for _, one in reports)
+    serving, failing = (
+        sum(listener["open"] for _, listener in ports[port]),
+        sum(listener["closed"] for _, listener in ports[port]),
+    )
+    has_other = any(listener["open"] for number, reports in ports.items() if number != port for _, listener in reports)
     may_be_unused = (has_other or worst.get("is_taken_over")) and not (serving or is_local or worst.get("has_domain"))
     if may_be_unused and not worst.get("was_open"):
         return problem("port-unused", service=service, port=port)
@@ -132,24 +137,24 @@ def _failing(engines: Sequence[ClientFacts]) -> Iterator[ProblemView]:
     by_host = {engine.get("host", ""): failing for engine in engines if (failing := engine.get("failing"))}
     services: dict[str, list[tuple[str, FailingRequests]]] = {}
     for host, failing in sorted(by_host.items()):
-        for one in failing:
-            services.setdefault(one["service"], []).append((host, one))
+        for report in failing:
+            services.setdefault(report["service"], []).append((host, report))
     everywhere = {engine.get("host", "") for engine in engines}
     for service, reports in services.items():
         hosts = list(dict.fromkeys([host for host, _ in reports]))
         counts = {
-            "a server error (5xx)": sum(one["errors"] for _, one in reports),
-            "no answer": sum(one["unanswered"] for _, one in reports),
-            "no replica": sum(one["unserved"] for _, one in reports),
+            "a server error (5xx)": sum(report["errors"] for _, report in reports),
+            "no answer": sum(report["unanswered"] for _, report in reports),
+            "no replica": sum(report["unserved"] for _, report in reports),
         }
         failure = problem(
             "requests-fail",
             service=service,
             where="" if len(hosts) == len(everywhere) else f" on {some(hosts, 'host')}",
-            requests=counted(sum(one["requests"] for _, one in reports), "request"),
+            requests=counted(sum(report["requests"] for _, report in reports), "request"),
             outcomes=some([f"{count:,} got {what}" for what, count in counts.items() if count]),
         )
-        if 2 * sum(one["errors"] for _, one in reports) < sum(one["requests"] for _, one in reports):
+        if 2 * sum(report["errors"] for _, report in reports) < sum(report["requests"] for _, report in reports):
             # Only the comparison of two versions tells a release that hangs from long polling.
             del failure["fails_after_s"]
         yield failure

@@ -35,11 +35,13 @@ def condition_problems(hosts: Sequence[TroubledHost], steady: Collection[str] = 
     reached, then that is the problem, and not the path to it."""
     divided: dict[tuple[str, ...], str] = {}
     for host in hosts:
-        for one in host.conditions:
-            if one.part != "peers":
-                yield _problem_of(one, host)
-            elif host.address in steady and one.subject in steady:
-                divided.setdefault(tuple(sorted((host.address, one.subject))), f"On {host.address}: {one.fault}")
+        for condition in host.conditions:
+            if condition.part != "peers":
+                yield _problem_of(condition, host)
+            elif host.address in steady and condition.subject in steady:
+                divided.setdefault(
+                    tuple(sorted((host.address, condition.subject))), f"On {host.address}: {condition.fault}"
+                )
     for (first, second), reason in divided.items():
         yield problem("hosts-divided", first=first, second=second, reason=sentence(reason))
 
@@ -63,6 +65,6 @@ def _problem_of(condition: Condition, host: TroubledHost) -> ProblemView:
 def describe_conditions(conditions: Sequence[Condition], outage: str) -> dict[str, str]:
     """Map each part of a host that does not work to a sentence. `outage` is why its engine does not respond."""
     found = {"engine": sentence(outage)} if outage else {}
-    for one in conditions:
-        found[one.part] = f"{found.get(one.part, '')} {sentence(describe(one.fault))}".strip()
+    for condition in conditions:
+        found[condition.part] = f"{found.get(condition.part, '')} {sentence(describe(condition.fault))}".strip()
     return found

@@ -29,7 +29,9 @@ def copy_problems(state: ClusterState, conditions: Sequence[PoolCondition]) -> I
     volumes = state.volume_table()
     for condition in conditions:
         pool = condition.pool
-        yield from filter(None, [_describe_takeover(volumes, condition, one) for one in reversed(pool.takeovers)])
+        yield from filter(
+            None, [_describe_takeover(volumes, condition, takeover) for takeover in reversed(pool.takeovers)]
+        )
         yield from filter(None, [conversion_problem(volumes, condition)])
         if pool.volumes and pool.wanted and condition.facts.has_source:
             yield from filter(None, [next(_list_weaknesses(volumes, condition), None)])
@@ -164,10 +166,14 @@ def _describe_takeover(volumes: VolumeTable, condition: PoolCondition, takeover:
 
 def _find_kept_copies(volumes: VolumeTable) -> Iterator[ProblemView]:
     """Find the replaced data that no recent failover explains, such as a copy after a restore on another host."""
-    explained = tuple([kept_suffix(one.former_epoch) for pool in volumes.pools.values() for one in pool.takeovers])
+    explained = tuple(
+        [kept_suffix(takeover.former_epoch) for pool in volumes.pools.values() for takeover in pool.takeovers]
+    )
     for engine, names in sorted(volumes.found.items()):
         kept = [name for name in names if is_kept_volume(name) and not name.endswith(explained)]
-        for node in volumes.nodes.with_engine(engine)[:1] if kept else ():
+        if not kept:
+            continue
+        for node in volumes.nodes.with_engine(engine)[:1]:
             yield problem("data-kept", node=node.name, volumes=some(kept, "volume"))
 
 

@@ -1,8 +1,7 @@
-"""Recognises replicas that end again and again, whatever the time between their ends.
+"""Recognises replicas that end again and again, however long they run in between.
 
-A replica that has ended three times keeps ending, until it has run three times as long as between its ends. So those
-that crash every hour are reported as well as those that crash every second.
-"""
+Once a replica has ended three times, it counts as crashing until it has run three times as long as it did between these
+ends. So a replica that crashes every hour is reported, just like one that crashes every second."""
 
 from __future__ import annotations
 
@@ -35,8 +34,8 @@ class Loop(msgspec.Struct, frozen=True, kw_only=True):
 def worst_loop(ended: Iterable[Past], template: int, running_since_ms: Mapping[int, int], now_ms: int) -> Loop | None:
     """The replica that has ended most often and has not recovered. Crashes come before ends without an error.
 
-    ended: oldest first. Those of versions before `template` do not count. running_since_ms: by slot, for those that
-    have a replica. One that is still starting has `now_ms`.
+    ended: oldest first. Versions before `template` do not count. running_since_ms: for each slot that has a replica. It
+    is `now_ms` while the replica starts.
     """
     by_slot: dict[int, list[Past]] = {}
     for past in ended:

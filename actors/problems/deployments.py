@@ -31,9 +31,10 @@ def notes_on(
     domains_at: tuple[str, int] = ("", 0),
     stopping_first: Container[str] = (),
 ) -> list[ProblemView]:
-    """runtimes: those of this host; without any, everything is simulated. published_at: the address of ports that
-    specify none. refusals: (service, why it cannot start). domains_at: the address and port for HTTPS, or port 0.
-    stopping_first: the services whose replicas stop before they are replaced."""
+    """The notes that a deployment of these services gets. runtimes: this host's runtimes; without any, everything is
+    simulated. published_at: the address of ports that specify none. refusals: (service, why it cannot start).
+    domains_at: the address and port for HTTPS, or port 0. stopping_first: the services whose replicas stop before they
+    are replaced."""
     real = [(name, spec) for name, spec in services if wanted_runtime(spec) != "simulated" and spec.replicas]
     if not runtimes:
         return [_simulated(real)] if real else []
@@ -41,8 +42,10 @@ def notes_on(
     found = [refused(name, cause) for name, cause in with_joint_setting(causes).items()]
     alone = [name for name, spec in real if name in stopping_first and spec.starts_first(spec.update)]
     if alone:
-        one = f"Each replica of {alone[0]} stops" if len(alone) == 1 else f"Replicas of {some(alone, 'service')} stop"
-        found.append(problem("stops-first", services=one))
+        subject = (
+            f"Each replica of {alone[0]} stops" if len(alone) == 1 else f"Replicas of {some(alone, 'service')} stop"
+        )
+        found.append(problem("stops-first", services=subject))
     if any(spec.copies > 1 and staying_mounts(spec.volumes) for _, spec in real):
         found += [problem("standbys-not-copied", service=name) for name, spec in real if spec.standbys]
     found += _find_unpaused_databases(real)
@@ -114,11 +117,13 @@ def _places(spec: ServiceSpec, published_at: str, domains_at: tuple[str, int], *
     """Where the domains and ports of a service answer that only this machine can reach, or the others."""
     web_host, https_port = domains_at
     is_here = https_port and is_loopback(web_host) == is_local
-    found = [url_of(f"{one.name}{one.path}", https_port) for one in spec.domains] if is_here else []
+    found = [url_of(f"{domain.name}{domain.path}", https_port) for domain in spec.domains] if is_here else []
     for port in list_published_ports(spec, "", published_at):
         host = published_at if port["publisher"] == "process" else port["address"]
         if port["published"] and not port.get("is_closed") and is_loopback(host) == is_local:
-            shown = "localhost" if host in _AT_LOCALHOST else f"[{host}]" if ":" in host else host
+            shown = f"[{host}]" if ":" in host else host
+            if host in _AT_LOCALHOST:
+                shown = "localhost"
             protocol = "" if port["protocol"] == "tcp" else f"/{port['protocol']}"
             found.append(f"{shown}:{port['published']}{protocol}")
     return list(dict.fromkeys(found))

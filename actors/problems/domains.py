@@ -1,5 +1,5 @@
-"""Finds problems in what the hosts report about domains: those that browsers cannot reach, and certificates that
-expire."""
+"""Finds problems in what the hosts report about domains: domains that browsers cannot reach, and expiring
+certificates."""
 
 from __future__ import annotations
 
@@ -37,11 +37,12 @@ class ExpiringCertificate(TypedDict):
 
     name: str
     domain: str
-    """One of those that need it."""
+    """One of the domains that need the certificate."""
     left_s: float
     """How long it is still valid. Negative: it has expired."""
     problem: str
-    """Why it cannot be renewed, and what to do after a semicolon. Empty for that of a user, who replaces it."""
+    """Why it cannot be renewed, and what to do after a semicolon. Empty if the user has supplied the certificate, and
+    must replace it."""
 
 
 class RefusedCertificate(TypedDict):
@@ -49,7 +50,7 @@ class RefusedCertificate(TypedDict):
 
     name: str
     domain: str
-    """One of those that would use it."""
+    """One of the domains that would use the certificate."""
     problem: str
 
 
@@ -84,7 +85,7 @@ def expiring(domain: str, known: Sequence[CertificateRecord], now_ms: int, probl
         found = used if problem else None
     else:
         # One that has expired may have been replaced by one that browsers do not know.
-        own = [one for one in known if one.source == "own" and is_for(one, domain)]
+        own = [certificate for certificate in known if certificate.source == "own" and is_for(certificate, domain)]
         found, problem = max(own, key=lambda one: one.expires_ms, default=None), ""
     left_s = 0.0 if found is None else (found.expires_ms - now_ms) / 1000
     if found is None or not (problem or left_s < _WARNED_S):
@@ -96,14 +97,17 @@ def certificate_problems(expiring: Iterable[ExpiringCertificate]) -> list[Proble
     """One problem for each certificate."""
     domains: dict[tuple[str, str], dict[str, None]] = {}
     left_s: dict[tuple[str, str], float] = {}
-    for one in expiring:
-        key = one["name"], one["problem"]
-        domains.setdefault(key, {})[one["domain"]] = None
-        left_s[key] = one["left_s"]
+    for certificate in expiring:
+        key = certificate["name"], certificate["problem"]
+        domains.setdefault(key, {})[certificate["domain"]] = None
+        left_s[key] = certificate["left_s"]
     found = []
     for (name, why), names in domains.items():
         left = left_s[name, why]
-        kind = "certificate-not-renewed" if why else "certificate-expires" if left > 0 else "certificate-expired"
+        if why:
+            kind = "certificate-not-renewed"
+        else:
+            kind = "certificate-expires" if left > 0 else "certificate-expired"
         where = some(list(names), "domain")
         found.append(problem(kind, name=name, domains=where, time=span(left), reason=sentence(why)))
     return found
@@ -112,8 +116,8 @@ def certificate_problems(expiring: Iterable[ExpiringCertificate]) -> list[Proble
 def refusal_problems(refused: Iterable[RefusedCertificate]) -> list[ProblemView]:
     """One problem for each certificate."""
     domains: dict[str, dict[str, str]] = {}
-    for one in refused:
-        domains.setdefault(one["name"], {})[one["domain"]] = one["problem"]
+    for certificate in refused:
+        domains.setdefault(certificate["name"], {})[certificate["domain"]] = certificate["problem"]
     return [
         problem("certificate-refused", name=name, domains=some(list(why), "domain"), problem=min(why.values()))
         for name, why in domains.items()
@@ -124,10 +128,10 @@ def domain_problems(closed: Iterable[ClosedDomain]) -> list[ProblemView]:
     """One problem for each service and reason."""
     domains: dict[tuple[str, str, str], dict[str, None]] = {}
     hosts: dict[tuple[str, str, str], dict[str, None]] = {}
-    for one in closed:
-        key = one["service"], one["problem"], one.get("lacks", "")
-        domains.setdefault(key, {})[one["domain"]] = None
-        hosts.setdefault(key, {})[one.get("host", "")] = None
+    for site in closed:
+        key = site["service"], site["problem"], site.get("lacks", "")
+        domains.setdefault(key, {})[site["domain"]] = None
+        hosts.setdefault(key, {})[site.get("host", "")] = None
     found = []
     for key, all_names in domains.items():
         service, why, program = key
@@ -147,13 +151,13 @@ def domain_problems(closed: Iterable[ClosedDomain]) -> list[ProblemView]:
 
 def dashboard_problems(reports: Sequence[DashboardReport]) -> list[ProblemView]:
     """Find problems of the dashboard's domain. `reports` come from all hosts that serve domains, this one first."""
-    domain = next((one["domain"] for one in reports if one["domain"]), "")
-    if differing := [one.get("host", "") for one in reports if one["domain"] != domain]:
+    domain = next((report["domain"] for report in reports if report["domain"]), "")
+    if differing := [report.get("host", "") for report in reports if report["domain"] != domain]:
         return [problem("dashboard-differs", hosts=", ".join(differing), domain=domain)]
     hosts: dict[str, list[str]] = {}
-    for one in reports:
-        if one["problem"]:
-            hosts.setdefault(one["problem"], []).append(one.get("host", ""))
+    for report in reports:
+        if report["problem"]:
+            hosts.setdefault(report["problem"], []).append(report.get("host", ""))
     return [_dashboard_problem(domain, why, failing) for why, failing in hosts.items()]
 
 

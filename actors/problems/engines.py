@@ -89,15 +89,16 @@ class EngineHealth(TypedDict):
 
 def engine_problems(engines: Sequence[EngineHealth], like_compose: Container[str] = ()) -> list[ProblemView]:
     """The problems that these engines report, each once. `like_compose` has the services that `up` has deployed."""
-    found = [problem_of_engine(one) for one in engines if one["away"]]
-    disks = {(one.get("host", ""), disk["path"]): disk for one in engines for disk in one.get("disks", ())}
+    found = [problem_of_engine(engine) for engine in engines if engine["away"]]
+    disks = {(engine.get("host", ""), disk["path"]): disk for engine in engines for disk in engine.get("disks", ())}
     found += [_problem_of_disk(host, disk) for (host, _), disk in disks.items()]
     closed: dict[tuple[str, str], list[str]] = {}
     unhealthy: dict[str, UnhealthyReplicas] = {}
-    for one in [one for one in engines if not one["away"]]:
-        for port in one["ports"]:
-            closed.setdefault((port["service"], port["problem"]), []).append(one.get("host", ""))
-        for service, some in one["unhealthy"].items():
+    responding = [engine for engine in engines if not engine["away"]]
+    for engine in responding:
+        for port in engine["ports"]:
+            closed.setdefault((port["service"], port["problem"]), []).append(engine.get("host", ""))
+        for service, some in engine["unhealthy"].items():
             total = unhealthy.setdefault(service, {"replicas": 0, "problem": ""})
             total["replicas"] += some["replicas"]
             total["problem"] = some["problem"] or total["problem"]
@@ -105,23 +106,23 @@ def engine_problems(engines: Sequence[EngineHealth], like_compose: Container[str
         what, advice = split_advice(reason)
         where = "".join(f" on {host}" for host in dict.fromkeys(hosts) if host)
         found.append(problem("port-closed", service=service, problem=what, where=where, reason=sentence(advice)))
-    edited = {name: service for one in engines for name, service in one.get("outdated_networks", {}).items()}
+    edited = {name: service for engine in engines for name, service in engine.get("outdated_networks", {}).items()}
     found += [problem("network-outdated", network=name, service=service) for name, service in edited.items()]
-    volumes = {name: service for one in engines for name, service in one.get("outdated_volumes", {}).items()}
+    volumes = {name: service for engine in engines for name, service in engine.get("outdated_volumes", {}).items()}
     found += [problem("volume-outdated", volume=name, service=service) for name, service in volumes.items()]
-    failed = {service: why for one in engines for service, why in one.get("failed_commands", {}).items()}
+    failed = {service: why for engine in engines for service, why in engine.get("failed_commands", {}).items()}
     found += [problem("start-command-failed", service=service, reason=sentence(why)) for service, why in failed.items()]
     warned = {service: text for engine in engines for service, text in engine.get("warnings", {}).items()}
     found += [problem("engine-warning", service=service, warning=sentence(text)) for service, text in warned.items()]
     found += [stray for engine in engines for stray in _stray_problems(engine, like_compose)]
-    found += client_problems([one for one in engines if not one["away"]])
+    found += client_problems(responding)
     found += network_problems(
-        [(one.get("host", ""), {} if one["away"] else one.get("networks", {})) for one in engines]
+        [(engine.get("host", ""), {} if engine["away"] else engine.get("networks", {})) for engine in engines]
     )
-    for one in engines:
-        if why := describe(one.get("no_addresses", "")):
+    for engine in engines:
+        if why := describe(engine.get("no_addresses", "")):
             reason = f"Programs that resolve a name only once lose a service when its replicas change. {sentence(why)}"
-            found.append(problem("no-service-addresses", where=one.get("host") or "this host", reason=reason))
+            found.append(problem("no-service-addresses", where=engine.get("host") or "this host", reason=reason))
     for service, total in unhealthy.items():
         many = total["replicas"]
         replicas = f"{counted(many, 'replica')} of {service} {'is' if many == 1 else 'are'}"

@@ -60,7 +60,7 @@ def sites_and_data(activity: Activity, *, with_domains: bool = True) -> str:
         volumes > len(first) and f"{_share(backed_up, volumes, 'volume', 'has', 'have')} a backup.",
         bool(first) and f"The first backup of {some([*first], 'volume')} is due in {span(min(first.values()))}.",
     ]
-    return " ".join([one for one in sentences if one])
+    return " ".join([text for text in sentences if text])
 
 
 def _share(count: int, total: int, noun: str, singular: str, plural: str) -> str:
@@ -109,19 +109,19 @@ def _sentences(
     found: Sequence[ProblemView], activity: Activity | None, summary: str
 ) -> tuple[Literal["ok", "changing", "warning", "error"], str, str]:
     """The level, the headline, and the details."""
-    severe = [one for one in found if one["severity"] != "notice"]
+    severe = [view for view in found if view["severity"] != "notice"]
     if severe:
         worst = severe[0]
         # The first problem of the nodes usually explains the others: a cut link makes a node unreachable.
-        is_about_nodes = not any({"service", "cluster"} & one.keys() for one in severe)
+        is_about_nodes = not any({"service", "cluster"} & view.keys() for view in severe)
         more = "" if len(severe) == 1 or is_about_nodes else _together(severe)
-        has_error = any(one["severity"] == "error" for one in severe)
+        has_error = any(view["severity"] == "error" for view in severe)
         return "error" if has_error else "warning", worst["sentence"], f"{worst['reason']} {more}".strip()
     if activity is None:
         return "changing", "Electing the first leader…", ""
     runs = what_runs(activity)
     simulated = "Replicas are simulated." if activity["services"] and activity.get("is_simulated") else ""
-    notes = " ".join(filter(None, (*(one["sentence"] for one in found), simulated, summary)))
+    notes = " ".join(filter(None, (*(view["sentence"] for view in found), simulated, summary)))
     changing = activity["starting"] + activity["pending"]
     if activity["updating"]:
         names = some(activity["updating"], "service")
@@ -138,17 +138,21 @@ def _sentences(
     closed = activity["closed"]
     if closed:
         notes = f"{notes} {some(closed)} {'accepts' if len(closed) == 1 else 'accept'} no new replicas.".lstrip()
-    for one in found:
-        if one["kind"] in _UNPROTECTED:
-            return "changing", one["sentence"], f"{one['reason']} {notes.replace(one['sentence'], '').strip()}".strip()
+    for view in found:
+        if view["kind"] in _UNPROTECTED:
+            return (
+                "changing",
+                view["sentence"],
+                f"{view['reason']} {notes.replace(view['sentence'], '').strip()}".strip(),
+            )
     return "ok", f"All is well: {runs}.", notes
 
 
 def _together(severe: Sequence[ProblemView]) -> str:
     """`In all, 2 services need attention.`"""
-    services = len({one["service"] for one in severe if "service" in one})
-    clusters = len({one["cluster"] for one in severe if "cluster" in one})
-    others = sum("service" not in one and "cluster" not in one for one in severe)
+    services = len({view["service"] for view in severe if "service" in view})
+    clusters = len({view["cluster"] for view in severe if "cluster" in view})
+    others = sum("service" not in view and "cluster" not in view for view in severe)
     what = [
         services and counted(services, "service"),
         others and counted(others, "other problem"),

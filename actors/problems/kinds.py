@@ -1075,7 +1075,7 @@ def by_severity(problems: list[ProblemView]) -> list[ProblemView]:
 
 def _quoted(value: object) -> str:
     """For the shell. Several values are several words."""
-    return " ".join([quote(str(one)) for one in (value if isinstance(value, tuple) else (value,))])
+    return " ".join([quote(str(item)) for item in (value if isinstance(value, tuple) else (value,))])
 
 
 def _filled(text: str, facts: Mapping[str, Any]) -> str:

@@ -1,8 +1,7 @@
-"""Recognises problems that last, so that somebody should be told, and those that are over. A problem that comes and
-goes within a minute is neither.
+"""Recognises which problems have lasted long enough for a notification, and which are over.
 
-A service or node has one problem of each grade at a time. So a worse one is news, while another symptom is not.
-"""
+A problem that comes and goes within a minute is neither. A service or node has one problem of each grade at a time. So
+a worse problem is news, while another symptom is not."""
 
 from __future__ import annotations
 
@@ -53,7 +52,7 @@ class LastingProblems:
     def news(self, told: Iterable[ToldProblem], now_s: float) -> dict[str, ProblemView]:
         """The problems of everything that has been worse than what was told for a minute, by subject."""
         untold: dict[str, int] = {}
-        for affected, grade in [divide_subject(one) for one in told if not self._is_over(one, now_s)]:
+        for affected, grade in [divide_subject(known) for known in told if not self._is_over(known, now_s)]:
             untold[affected] = max(grade + 1, untold.get(affected, 0))
         return {
             f"{affected}/{GRADES[_grade(problem)]}": problem
@@ -63,8 +62,8 @@ class LastingProblems:
         }
 
     def over(self, told: Iterable[ToldProblem], now_s: float) -> Iterator[str]:
-        """The subjects of those that have been gone for long enough."""
-        return (one.subject for one in told if self._is_over(one, now_s))
+        """The subjects of the reported problems that have been gone for long enough."""
+        return (known.subject for known in told if self._is_over(known, now_s))
 
     def _is_over(self, told: ToldProblem, now_s: float) -> bool:
         _, last_s = self._seen.get(divide_subject(told), (0, self._since_s))
@@ -105,7 +104,9 @@ def cluster_of(subject: str) -> str:
 
 
 def _grade(problem: ProblemView) -> int:
-    return GRADES.index("outage" if "stops" in problem else "error" if problem["severity"] == "error" else "warning")
+    if "stops" in problem:
+        return GRADES.index("outage")
+    return GRADES.index("error" if problem["severity"] == "error" else "warning")
 
 
 def _affected_by(problem: ProblemView, cluster: str) -> Collection[str]:
@@ -120,4 +121,4 @@ def _affected_by(problem: ProblemView, cluster: str) -> Collection[str]:
 def is_partial(health: HealthView) -> bool:
     """Check whether there may be problems that are not listed."""
     is_cut = health["problem_count"] > len(health["problems"])
-    return is_cut or any(one["kind"] in _HIDES_OTHERS for one in health["problems"])
+    return is_cut or any(view["kind"] in _HIDES_OTHERS for view in health["problems"])

@@ -79,7 +79,7 @@ def _places(volumes: VolumeTable, volume: str) -> list[tuple[str, ...]]:
     database = volumes.databases.with_volume(volume)
     if database is None:
         return [volumes.engines_with(volume)]
-    return [(one,) for one in database.engines if one is not None]
+    return [(engine,) for engine in database.engines if engine is not None]
 
 
 def _are_silent(table: NodeTable, engines: tuple[str, ...], silent: Collection[str]) -> bool:

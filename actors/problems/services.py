@@ -68,7 +68,7 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     running_new: int = 0
     """After an update has failed: how many of the running replicas have its version."""
     failed_new: int = 0
-    """In how many slots replicas of that version have failed, including those that did so after it was paused."""
+    """The number of slots in which that version has failed, even after its update was paused."""
     pending: int = 0
     given_up: int = 0
     version: int = 1
@@ -356,7 +356,8 @@ def _habit(service: ServiceFacts) -> Found:
             return problem("run-by-compose", service=service.name, container=container)
     if not service.stopped or service.data is not None:  # As after `docker compose down -v`, a start would not help.
         return None
-    which, them = has(service.stopped, service.replicas, service.name), "it" if service.stopped == 1 else "them"
+    which = has(service.stopped, service.replicas, service.name)
+    them = "it" if service.stopped == 1 else "them"
     return problem("stopped", service=service.name, replicas=which, them=them)
 
 
@@ -493,7 +494,9 @@ def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
             if found["kind"] == "not-allowed" and (refusal := _refusal(facts)):
                 refusals[record.name] = refusal
     joint = with_joint_setting(refusals)
-    problems = [one | {"reason": joint[one["service"]].advice} if one["service"] in joint else one for one in problems]
+    problems = [
+        view | {"reason": joint[view["service"]].advice} if view["service"] in joint else view for view in problems
+    ]
     crashing = [found["service"] for found in problems if found["kind"] == "crashing"]
     return [*problems, *list_kills(state, now_ms, crashing), *_list_hanging_runs(state, now_ms)]
 
@@ -579,7 +582,8 @@ def _with_versions(facts: ServiceFacts, state: ClusterState, record: ServiceReco
     running = state.desired_tasks(record.name).on(state.node_table().ready).running()
     if facts.update == "rollback_paused":
         return msgspec.structs.replace(facts, running_new=len(running.not_of_version(record.template)))
-    since_ms, failed = record.update.started_ms if record.update else 0, (TaskState.FAILED, TaskState.REJECTED)
+    since_ms = record.update.started_ms if record.update else 0
+    failed = (TaskState.FAILED, TaskState.REJECTED)
     ended = [past for past in state.history(record.name, KEPT) if past.at_ms >= since_ms and past.state in failed]
     slots = {past.slot for past in ended if past.version == record.template}
     return msgspec.structs.replace(facts, running_new=len(running.of_version(record.template)), failed_new=len(slots))
@@ -620,11 +624,15 @@ def _with_ends(facts: ServiceFacts, state: ClusterState, record: ServiceRecord, 
     last = newest[0] if newest[0].version >= record.template else None
     is_rejected = last is not None and last.state == TaskState.REJECTED and _is_missing(record, replicas, last.slot)
     exits = state.exits(record.name)
-    slot = last.slot if loop is None and last is not None else -1 if loop is None else loop.slot
-    at_ms = last.at_ms if loop is None and last is not None else now_ms if loop is None else loop.last_ms
+    if loop is not None:
+        slot, at_ms = loop.slot, loop.last_ms
+    elif last is not None:
+        slot, at_ms = last.slot, last.at_ms
+    else:
+        slot, at_ms = -1, now_ms
     exit = exits.get(slot)
     if exit is not None and loop is None and last is not None and exit.task < last.task:
-        exit = None  # It is that of an earlier attempt.
+        exit = None  # It belongs to an earlier attempt.
     has_crashed = last is not None and last.state == TaskState.FAILED
     return msgspec.structs.replace(
         facts,

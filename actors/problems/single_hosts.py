@@ -26,9 +26,10 @@ class _Dependence(NamedTuple):
 
 
 def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | None:
-    """`services` are as in responses. Those with data come first, because they stop for longer."""
+    """The note that services depend on a single host, if any do. `services` are as in responses. Services with data
+    come first, because they stop for longer."""
     services = [*services]
-    causes = [(one["name"], why) for one in services if (why := _why(one))]
+    causes = [(service["name"], why) for service in services if (why := _why(service))]
     if not causes:
         return None
     causes.sort(key=lambda cause: ("data", "copied", "alone").index(cause[1].kind))
@@ -39,7 +40,7 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
     has_copies = any(why.kind == "copied" for _, why in causes)
     data = "data that is not copied" if has_copies else "data"
     reason = f"Services with {data} wait until their host returns." if causes[0][1].kind == "data" else ""
-    if reason and (databases := [one["name"] for one in services if one["spec"].get("standbys")]):
+    if reason and (databases := [service["name"] for service in services if service["spec"].get("standbys")]):
         reason += f" The standbys of {some(databases, 'database')} do not cover other volumes."
     stop = "interrupt" if has_copies and not reason else "stop"
     if has_copies:

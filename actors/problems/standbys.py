@@ -22,15 +22,15 @@ def standby_problems(database: Condition, *, has_clients: bool = False) -> Itera
         yield found | {"stops": "clients" if has_clients else "service"}
     if database.data_mount:
         yield problem("data-outside-volume", service=database.service, volume=database.volume, path=database.data_mount)
-    if any(one.strays for one in database.members):
+    if any(member.strays for member in database.members):
         yield problem("tablespace-outside-volume", service=database.service, volume=database.volume)
     if (found := _missing_standbys(database)) is not None:
         yield found
     elif (primary := database.primary) is not None and primary.activity in ("unreachable", "hanging"):
         yield problem("primary-unheard", service=database.service, nodes=_nodes([primary]), causes=causes([primary]))
-    if cramped := _nodes([one for one in database.members if one.cramped and one.activity != "blocked"]):
+    if cramped := _nodes([member for member in database.members if member.cramped and member.activity != "blocked"]):
         yield problem("standby-room", service=database.service, nodes=cramped, where=" and ".join(cramped))
-    if any(one.trouble == "limits" for one in database.members):
+    if any(member.trouble == "limits" for member in database.members):
         yield problem("standby-limits", service=database.service)
 
 
@@ -43,17 +43,17 @@ def upgrade_problem(upgrade: Upgrade) -> ProblemView:
 def _no_primary(database: Condition) -> ProblemView | None:
     """None while it starts."""
     members, name = database.members, database.service
-    away = [one for one in members if one.activity in ("unreachable", "waiting")]
+    away = [member for member in members if member.activity in ("unreachable", "waiting")]
     founder = None if database.founder is None else members[database.founder]
-    left = [one for one in members if one not in away and not one.is_empty]
-    has_no_majority = founder is None and len(left) < 2 and not any(one.is_primary for one in left)
+    left = [member for member in members if member not in away and not member.is_empty]
+    has_no_majority = founder is None and len(left) < 2 and not any(member.is_primary for member in left)
     if founder in away or len(away) > 1 or (away and has_no_majority):
-        lacking = away + [one for one in members if one not in away and one.is_empty and founder is None]
+        lacking = away + [member for member in members if member not in away and member.is_empty and founder is None]
         reason = _what_helps(database, away, left)
         return problem("no-primary", service=name, nodes=_nodes(lacking), causes=causes(lacking), reason=reason)
     if database.is_starting:
         return None
-    busy = [one for one in members if one.activity not in ("electing", "connecting", "serving", "streaming")]
+    busy = [member for member in members if member.activity not in ("electing", "connecting", "serving", "streaming")]
     return problem("primary-pending", service=name, nodes=_nodes(busy), causes=f": {causes(busy)}" if busy else "")
 
 
@@ -69,21 +69,22 @@ def _what_helps(database: Condition, away: Sequence[Member], left: Sequence[Memb
         last = f"run `raftyard volume restore {volume} --to NODE`, which continues without the newest data"
     else:
         last = f"choose the data to continue with: `raftyard volume use {volume} NODE --accept-loss`"
-    needed = [one for one in away if one.node is not None] if founder is None else [founder]
+    needed = [member for member in away if member.node is not None] if founder is None else [founder]
     if not needed:
         return f"Its other hosts have left the cluster. To continue, {last}."
     if len(needed) == 1:
         who, lost = needed[0].node, "its data is"
     else:
-        who, lost = "one of these hosts" if left else "a majority of these hosts", "their data is"
+        who = "one of these hosts" if left else "a majority of these hosts"
+        lost = "their data is"
     return f"It continues with all commits as soon as {who} is available. Only if {lost} permanently lost, {last}."
 
 
 def _missing_standbys(database: Condition) -> ProblemView | None:
     """Without a primary, only what will not pass by itself is worth a second problem."""
     name, missing = database.service, database.missing_standbys
-    blocked = [one for one in missing if one.trouble in ("foreign", "copy")]
-    homeless = [one for one in missing if one.activity == "waiting" and one.node is None]
+    blocked = [member for member in missing if member.trouble in ("foreign", "copy")]
+    homeless = [member for member in missing if member.activity == "waiting" and member.node is None]
     if not database.is_served:
         missing = [*blocked, *(homeless if len(homeless) == 1 else ())]
     if not missing:
@@ -92,20 +93,21 @@ def _missing_standbys(database: Condition) -> ProblemView | None:
         has = "has one of two standbys" if len(missing) == 1 else "has no standby"
         risk = "Another failure would stop it." if len(missing) == 1 else "A failure of its host would stop it."
     else:
-        has, risk = "lacks a standby" if len(missing) == 1 else "lacks its standbys", ""
+        has = "lacks a standby" if len(missing) == 1 else "lacks its standbys"
+        risk = ""
     facts: dict[str, Any] = {"has": has, "causes": causes(missing), "risk": risk, "volume": database.volume}
     nodes = _nodes(missing)
-    if foreign := [one for one in blocked if one.trouble == "foreign"]:
+    if foreign := [member for member in blocked if member.trouble == "foreign"]:
         return problem("standby-foreign", service=name, nodes=nodes, node=foreign[0].node, **facts)
     if blocked:
         facts |= {"replica": f"{name}.{blocked[0].slot}", "node": blocked[0].node}
         return problem("standby-cannot-copy", service=name, nodes=nodes, **facts)
     if homeless:
         return problem("standby-without-host", service=name, nodes=nodes, **facts)
-    is_down = any(one.why == NodeAway(node=one.node or "", state="down") for one in missing)
+    is_down = any(member.why == NodeAway(node=member.node or "", state="down") for member in missing)
     more = "If a host is permanently lost, remove it, so that another one can replace it." if is_down else ""
     return problem("standby-missing", service=name, nodes=nodes, more=more, **facts)
 
 
 def _nodes(members: Sequence[Member]) -> tuple[str, ...]:
-    return tuple([one.node for one in members if one.node is not None])
+    return tuple([member.node for member in members if member.node is not None])

@@ -26,28 +26,28 @@ class StorageFailure(NamedTuple):
 def with_storage_problems(problems: Sequence[ProblemView], failures: Iterable[StorageFailure]) -> list[ProblemView]:
     """To the leader, these nodes are merely silent. So their failures replace what it says about them, and its advice
     for services that wait for their data. The probe of a disk knows better than a node why it takes no writes."""
-    probed = {node: one for one in problems if one["kind"] == "disk-failing" for node in one.get("nodes", ())}
-    failed = {one.node: _problem(one, probed.get(one.node)) for one in failures}
-    found = [*{one["sentence"]: one for one in failed.values()}.values()]
-    for one in problems:
-        causes = [failed[node] for node in one.get("nodes", ()) if node in failed]
-        if causes and one["kind"] == "volume-away":
+    probed = {node: view for view in problems if view["kind"] == "disk-failing" for node in view.get("nodes", ())}
+    failed = {failure.node: _problem(failure, probed.get(failure.node)) for failure in failures}
+    found = [*{view["sentence"]: view for view in failed.values()}.values()]
+    for view in problems:
+        causes = [failed[node] for node in view.get("nodes", ()) if node in failed]
+        if causes and view["kind"] == "volume-away":
             reason = f"{causes[0]['sentence']} The service continues once this is fixed."
-            found.append(one | {"reason": reason, "command": causes[0]["command"]})
-        elif one["kind"] not in _EXPLAINED or len(causes) < len(one["nodes"]):
-            found.append(one)
+            found.append(view | {"reason": reason, "command": causes[0]["command"]})
+        elif view["kind"] not in _EXPLAINED or len(causes) < len(view["nodes"]):
+            found.append(view)
     return found
 
 
 def without_repeated_disks(problems: Sequence[ProblemView]) -> list[ProblemView]:
     """Omit what the probe says about a full disk if an engine of that host also says what has filled it."""
-    full = [one["about"] for one in problems if one["kind"] == "disk-full"]
+    full = [view["about"] for view in problems if view["kind"] == "disk-full"]
 
     def is_repeated(one: ProblemView) -> bool:
         is_full = one["kind"] == "disk-failing" and one.get("is_full", says_disk_is_full(one["sentence"]))
         return is_full and any(about.endswith(one.get("about", "")) for about in full)
 
-    return [one for one in problems if not is_repeated(one)]
+    return [view for view in problems if not is_repeated(view)]
 
 
 def _problem(failure: StorageFailure, probed: ProblemView | None) -> ProblemView:

@@ -39,7 +39,9 @@ def text_of(notification: Notification) -> str:
     if notification.state == "test":
         return "Problems of your services will be reported here."
     shown = notification.problems[:MOST_SHOWN]
-    parts = list(dict.fromkeys([_described(one, notification, len(notification.problems) > 1) for one in shown]))
+    parts = list(
+        dict.fromkeys([_described(problem, notification, len(notification.problems) > 1) for problem in shown])
+    )
     if len(notification.problems) > MOST_SHOWN:
         parts.append(f"and {len(notification.problems) - MOST_SHOWN} more")
     return "\n\n".join(filter(None, parts))
@@ -58,8 +60,8 @@ def _described(problem: ToldProblem, notification: Notification, has_sentence: b
 def json_of(notification: Notification) -> bytes:
     """The body for webhooks."""
     problems: list[dict[str, Any]] = [
-        {"sentence": sentence_of(one, notification.state)} | {name: getattr(one, name) for name in _SHOWN}
-        for one in notification.problems
+        {"sentence": sentence_of(problem, notification.state)} | {name: getattr(problem, name) for name in _SHOWN}
+        for problem in notification.problems
     ]
     body = {
         "id": notification.id,

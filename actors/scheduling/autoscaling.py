@@ -132,4 +132,6 @@ def _shown(policy: Autoscale, level: float) -> str:
 
 
 def _bound(policy: Autoscale, replicas: int) -> str:
-    return ", the maximum" if replicas == policy.max else ", the minimum" if replicas == policy.min else ""
+    if replicas == policy.max:
+        return ", the maximum"
+    return ", the minimum" if replicas == policy.min else ""

@@ -1,7 +1,7 @@
 """Preemption: a service without room displaces others with a lower priority, if the cluster allows it.
 
 As in Nomad, the priority of displaced replicas must be lower by ten or more. Each replica goes to the node where the
-fewest others have to stop, then to the one where those with the lowest priority are sufficient, then to the one with
+fewest others have to stop, then to the one where stopping the lowest priorities is sufficient, then to the one with
 the fewest replicas of its own service. No more are stopped than necessary. Displaced replicas wait until there is
 room again. A plan is a single log entry that stops these replicas and starts the others, so no other service can take
 the room in between. Nodes of nested clusters are never displaced: each remains until its cluster releases it, which
@@ -92,10 +92,10 @@ class _Preemption:
         self.target = target_of(record)
         highest = record.spec.priority - PRIORITY_GAP
         self.lower = {
-            one.number: one
-            for one in state.services()
-            if one.spec.priority <= highest and one.placed and one.spec.cluster is None
-            if not has_unfinished_start(state, one)
+            service.number: service
+            for service in state.services()
+            if service.spec.priority <= highest and service.placed and service.spec.cluster is None
+            if not has_unfinished_start(state, service)
         }
         self._replaced = NO_TASKS
         """The old replica that an update replaces, if there is one."""
@@ -150,15 +150,16 @@ class _Preemption:
         return Plan(services=(own, *self._parts(victims)))
 
     def _needed(self, victims: Sequence[int], wanted: Ints) -> list[int]:
-        """The displaced tasks without those that are unnecessary when several replicas use the same node."""
+        """Select the tasks that really must be displaced. Some become unnecessary when several replicas use the same
+        node."""
         self._look_at(np.flatnonzero(wanted))
         room, kept = self._room, list(victims)
         for task in victims:
             self._give_back(room, task)
         for task in sorted(victims, key=lambda task: (-self._tasks[task].priority, task)):
-            one = self._tasks[task]
-            self._take(room, one.needs, one.node)
-            if self._fits(room, one.node) >= wanted[one.node]:
+            victim = self._tasks[task]
+            self._take(room, victim.needs, victim.node)
+            if self._fits(room, victim.node) >= wanted[victim.node]:
                 kept.remove(task)
             else:
                 self._give_back(room, task)
@@ -193,7 +194,9 @@ class _Preemption:
         best: dict[int, _Choice | None] = {node: self._best_on(node) for node in nodes.tolist()}
         chosen: list[_Choice] = []
         while len(chosen) < replicas:
-            choice = min((one for one in best.values() if one is not None), key=lambda one: one.rank, default=None)
+            choice = min(
+                (choice for choice in best.values() if choice is not None), key=lambda one: one.rank, default=None
+            )
             if choice is None:
                 break
             chosen.append(choice)
@@ -222,8 +225,8 @@ class _Preemption:
             if service in self.lower
         }
         self._here: dict[int, list[int]] = {node: [] for node in nodes.tolist()}
-        for task, one in self._tasks.items():
-            self._here[one.node].append(task)
+        for task, candidate in self._tasks.items():
+            self._here[candidate.node].append(task)
 
     def _may_go(self) -> Ints:
         """int64[nodes]: how many more replicas each node could take, regardless of room."""
@@ -240,15 +243,15 @@ class _Preemption:
         resources = [(SLOTS, needs.slots), *needs.more]
         lacks = np.stack([units - room.free(name) for name, units in resources])
         count, lowest = np.zeros(may.size, dtype=np.int64), np.zeros(may.size, dtype=np.int64)
-        for one in sorted(self.lower.values(), key=lambda one: (one.spec.priority, one.number)):
-            for kind, there in self.state.desired_tasks(one.name).per_needs_and_node(may.size):
+        for service in sorted(self.lower.values(), key=lambda lower: (lower.spec.priority, lower.number)):
+            for kind, there in self.state.desired_tasks(service.name).per_needs_and_node(may.size):
                 takes = dict(self.state.needs(kind).more) | {SLOTS: self.state.needs(kind).slots}
                 units = np.array([takes.get(name, 0) for name, _ in resources])[:, None]
                 helps = np.where((lacks > 0) & (units > 0), -(-lacks // np.maximum(units, 1)), 0).max(axis=0)
                 go = np.minimum(there, np.maximum(helps, 0))
                 lacks = lacks - go * units
                 count += go
-                lowest = np.where(go > 0, one.spec.priority, lowest)
+                lowest = np.where(go > 0, service.spec.priority, lowest)
             # Devices have to be examined task by task.
             found = np.flatnonzero((may > 0) & (lacks <= 0).all(axis=0) & ((count > 0) | bool(needs.gpus)))
             if found.size > 4 * MOST_NODES:
@@ -257,8 +260,8 @@ class _Preemption:
         return likely
 
     def _best_on(self, node: int) -> _Choice | None:
-        """The smallest number of tasks, then those with the lowest priority. None if even all of them are not
-        sufficient."""
+        """Choose the tasks to stop on a node: as few as possible, and then with the lowest priority. None if stopping
+        all of them is not sufficient."""
         here = [(task, self._tasks[task].priority) for task in self._here[node] if task not in self._gone]
         lacks = self._lacks(node)
         lowest_first = sorted(here, key=lambda task: (task[1], -task[0]))

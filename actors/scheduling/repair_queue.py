@@ -25,7 +25,7 @@ class RepairQueue:
     """Plans repairs for all services that are not in their desired state, by priority and age. Once all were examined
     and nothing can be done, this pauses until the state changes.
 
-    Changes may affect services that were already examined, and those with the highest priority come first. After a
+    Changes may affect services that were already examined, and the highest priority must come first. After a
     change, this therefore starts again from the beginning. If the state changes all the time, each pass examines at
     least twice as many services as the previous one until it reaches the end, so that the last ones are considered as
     well.
@@ -45,7 +45,7 @@ class RepairQueue:
         self._idle_slices = 0
         """How many slices of this pass found nothing to do, since time last passed."""
         self.reasons: Reasons = {}
-        """Those of the last plan."""
+        """The reasons for the last plan."""
 
     def look_again(self, state: ClusterState) -> None:
         """Time has passed, and some replicas may have waited for that."""

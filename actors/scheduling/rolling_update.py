@@ -51,8 +51,10 @@ def next_step(
     now_ms: int,
     visits: Mapping[int, int] | None = None,
 ) -> UpdateStep:
-    """tasks: those of the service that should run, by slot. alive: those of them that are neither lost nor leaving.
-    visits: its recent requests, by the number of the node."""
+    """Decide the next step of a service's update.
+
+    tasks: its tasks that should run, by slot. alive: the tasks that are neither lost nor leaving. visits: its recent
+    requests, by the number of the node."""
     update = state.active_update(record.name)
     if update is None:
         return UpdateStep(extra=_count_held_canaries(record, alive))
@@ -100,8 +102,8 @@ def _count_held_canaries(record: ServiceRecord, alive: Tasks) -> int:
 
 
 def _in_order(state: ClusterState, record: ServiceRecord, old: Tasks, visits: Mapping[int, int] | None) -> Tasks:
-    """Replicas on broken hosts go first, then those that are not running, then the canary of a release that was
-    overtaken, then those with the most visitors, then the lowest slots."""
+    """Sort old replicas in the order of their replacement: replicas on broken hosts, replicas that are not running, the
+    canary of an overtaken release, then by the number of visitors, and then by slot."""
     if visits:
         old = old.by_node_weight(visits)
     if record.replacement.has_canary:
@@ -113,8 +115,8 @@ def _in_order(state: ClusterState, record: ServiceRecord, old: Tasks, visits: Ma
 
 
 def outdated(state: ClusterState, record: ServiceRecord, tasks: Tasks) -> Tasks:
-    """Those of another template. Replicas of a global service cannot be replaced while their nodes are paused or
-    broken. Those with data keep running on a broken node, where no successor could start."""
+    """Select the tasks of another template that can be replaced. A global service's replicas cannot while their nodes
+    are paused or broken. Replicas with data keep running on a broken node, where no successor could start."""
     old, table = tasks.not_of_version(record.template), state.node_table()
     if table.unwell and state.service_table().all[record.number].is_bound_to_data:
         old = old.on(~table.with_health("broken"))
@@ -122,7 +124,7 @@ def outdated(state: ClusterState, record: ServiceRecord, tasks: Tasks) -> Tasks:
 
 
 def rested(tasks: Tasks, policy: UpdatePolicy, now_ms: int) -> Tasks:
-    """Those that have run for the delay between two replacements."""
+    """Select the tasks that have run for the delay between two replacements."""
     return tasks.running().unchanged_for(policy.delay_s * 1_000, now_ms)
 
 

@@ -27,8 +27,10 @@ from .rolling_update import outdated, rested, waiting_for_restart
 
 
 class WhoLeaves:
-    """For a service that should have this spec and number of replicas. tasks: those that should run, by slot. alive:
-    those of them that are not lost. Lost ones never leave, because they are replaced in their slots."""
+    """Decides which replicas leave their nodes, for a service that should have this spec and number of replicas.
+
+    tasks: its tasks that should run, by slot. alive: the tasks that are not lost. Lost replicas never leave, because
+    they are replaced in their slots."""
 
     def __init__(
         self, state: ClusterState, name: str, spec: ServiceSpec, replicas: int, tasks: Tasks, alive: Tasks, now_ms: int
@@ -51,7 +53,7 @@ class WhoLeaves:
         return self._with_drained(chosen, draining, places) if draining else chosen
 
     def on_their_way(self) -> int:
-        """How many additional replicas may exist because those that they replace are still running, on draining nodes
+        """How many additional replicas may exist because their predecessors are still running, on draining nodes
         or on nodes that the constraints no longer allow."""
         forbidden = self._forbidden().on(~self._nodes.draining)
         draining = self._have_to_move()
@@ -97,14 +99,14 @@ class WhoLeaves:
     # drains
 
     def _have_to_move(self) -> Tasks:
-        """Replicas on draining nodes, without those that keep running until their data has been moved."""
+        """Select the replicas on draining nodes, unless they keep running until their data has been moved."""
         if not self._nodes.has_draining:
             return NO_TASKS
         draining = self._alive.on(self._nodes.draining & ~self._nodes.keeping(self._spec.placement))
         return draining.on(self._nodes.with_open_neighbour()) if volumes_in(self._spec.placement) else draining
 
     def _with_drained(self, chosen: Tasks, draining: Tasks, places: Callable[[], int]) -> Tasks:
-        """`chosen`, with those of the replicas on draining nodes that leave now."""
+        """Add the replicas that now leave draining nodes to `chosen`."""
         state, nodes, late = self._state, self._nodes, self._overdue(draining)
         if state.rules and self._spec.mode == "global" and self._spec.cluster is None:
             return late | (chosen - draining) | draining.on(~state.has_others(nodes.draining))
@@ -125,8 +127,8 @@ class WhoLeaves:
         return chosen
 
     def _replaced(self, waits: Tasks, others: Tasks, places: Callable[[], int]) -> Tasks:
-        """Those of `waits`, on draining nodes, that leave now because their replacements run or cannot be placed.
-        others: the replicas that stay."""
+        """Select the replicas in `waits` that now leave their draining nodes, because their replacements run or cannot
+        be placed. `others` are the replicas that stay."""
         should_run, running = self._should_run(), len(others.running())
         surplus = running + len(waits) - should_run
         missing = should_run - len(others) - self._crashed()
@@ -136,7 +138,7 @@ class WhoLeaves:
         return waits.running_last().first(max(idle, surplus, hopeless))
 
     def _overdue(self, tasks: Tasks) -> Tasks:
-        """Those on nodes whose deadline for the drain has passed."""
+        """Select the tasks on nodes whose deadline for the drain has passed."""
         if not tasks:
             return NO_TASKS
         return tasks.on(self._nodes.only([node.number for node in self._state.nodes() if self._is_overdue(node)]))
@@ -154,8 +156,8 @@ class WhoLeaves:
         return self._alive.on(~self._nodes.allowed(Placement(constraints=(constraint,))))
 
     def _in_turn(self, forbidden: Tasks, places: Callable[[], int]) -> Tasks:
-        """Those of them that leave now: as many at a time as in an update, and only if their replacements can be
-        placed. If no node satisfies the constraints, none leaves."""
+        """Select the forbidden replicas that leave now: as many at a time as in an update, and only if their
+        replacements can be placed. If no node satisfies the constraints, none leaves."""
         update, others, order = self._spec.update, self._alive - forbidden, forbidden.running_last()
         if self._starts_first():
             return order.first(len(others.running()) + len(forbidden) - self._should_run())
@@ -168,8 +170,8 @@ class WhoLeaves:
         return order.first(idle + max(0, most))
 
     def _on_other_gpus(self) -> Tasks:
-        """Replicas on GPUs of a model that their service does not list. Those of an older template are replaced by the
-        update."""
+        """Replicas on GPUs of a model that their service does not list. The update takes care of replicas with an older
+        template."""
         record = self._state.service(self._name) if self._spec.reservations.gpu_models else None
         if record is None:
             return NO_TASKS

@@ -204,8 +204,8 @@ class OutputVerbs(HttpClient):
         follow: bool = False,
     ) -> Iterable[RequestLine]:
         """Return the requests to the domains of a service, a replica such as `web.2`, a stack, or the whole cluster.
-        `errors` selects those with a status of 500 or more, and `tail` counts for each host. The other arguments are
-        those of `logs`."""
+        `errors` selects requests with a status of 500 or more, and `tail` counts for each host. The other arguments are
+        as for `logs`."""
         path, slot = "requests", None
         if service is not None:
             service, slot = self._find_service(service)

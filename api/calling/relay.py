@@ -1,4 +1,4 @@
-"""Carries many connections over one pair of pipes, such as those of `ssh`. Both ends run the same code.
+"""Carries many connections over one pair of pipes, such as the input and output of `ssh`. Both ends run the same code.
 
 A frame has the number of its connection, its kind and its data. Each connection may only have a few frames on their
 way, so one that nobody reads neither delays the others nor fills the memory.

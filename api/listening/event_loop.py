@@ -23,7 +23,7 @@ from waitress import wasyncore  # type: ignore[import-untyped]
 CHECK_ALL_S = 1.0
 """How often all connections are asked what they wait for, because waitress marks idle ones to be closed."""
 RESTING_CHECK_S = 30.0
-"""The same while there are only ports, and no connections."""
+"""How often that check runs while there are only listening ports, and no connections."""
 
 
 class Loop(dict[int, Any]):

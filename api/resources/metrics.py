@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from ..interface import HostMetrics
 
 Samples = Iterable[tuple[Sequence[str], float]]
-"""The values of the labels, and that of the metric."""
+"""Each sample has the values of its labels, and the metric's value."""
 
 SERVICE, STATE, NODE = ("cluster", "service"), ("cluster", "state"), ("cluster", "node")
 REPLICA, PORT = (*SERVICE, "replica"), (*SERVICE, "port")
@@ -66,15 +66,19 @@ class _Collector:
             yield _gauge("data_free_bytes", "Free space on the disk of the logs and snapshots.", (), [((), free)])
 
     def _cluster(self) -> Iterator[core.Metric]:
-        known = [(one["id"], one["counts"], one["exits"]) for one in self._host.clusters if one["counts"]]
-        services = [((id, one.name), one, exits) for id, counts, exits in known for one in counts["services"]]
+        known = [
+            (cluster["id"], cluster["counts"], cluster["exits"]) for cluster in self._host.clusters if cluster["counts"]
+        ]
+        services = [
+            ((id, service.name), service, exits) for id, counts, exits in known for service in counts["services"]
+        ]
         for name, text in OF_SERVICES.items():
-            samples = [(labels, getattr(one, name)) for labels, one, _ in services]
+            samples = [(labels, getattr(service, name)) for labels, service, _ in services]
             yield _gauge(f"service_replicas_{name}", text, SERVICE, samples)
         exited = [
             ((*labels, result), many)
-            for labels, one, exits in services
-            for result, many in zip(("success", "failure"), exits.get(one.name, (0, 0)), strict=True)
+            for labels, service, exits in services
+            for result, many in zip(("success", "failure"), exits.get(service.name, (0, 0)), strict=True)
             if many or result == "failure"  # A count from 0 shows the first failure.
         ]
         text = "Replicas that exited on their own. They are restarted according to the restart policy."
@@ -87,24 +91,32 @@ class _Collector:
             yield _gauge(name, text, STATE, samples)
 
     def _databases(self) -> Iterator[core.Metric]:
-        found = [((one["id"], name), view) for one in self._host.clusters for name, view in one["databases"].items()]
+        found = [
+            ((cluster["id"], name), view)
+            for cluster in self._host.clusters
+            for name, view in cluster["databases"].items()
+        ]
         served = [(labels, view["primary"] is not None) for labels, view in found]
         yield _gauge("database_has_primary", "Whether a database with standbys accepts writes.", SERVICE, served)
         safe = [(labels, view["survives_failure"]) for labels, view in found]
         yield _gauge("database_survives_failure", "Whether it would survive the failure of any host.", SERVICE, safe)
         members = [
-            ((*labels, str(one["slot"]), one["node"]), one, view)
+            ((*labels, str(member["slot"]), member["node"]), member, view)
             for labels, view in found
-            for one in view["members"]
-            if one["node"] is not None
+            for member in view["members"]
+            if member["node"] is not None
         ]
-        primary = [(labels, one["node"] == view["primary"]) for labels, one, view in members]
+        primary = [(labels, member["node"] == view["primary"]) for labels, member, view in members]
         yield _gauge("database_primary", "1 for the replica that accepts writes.", MEMBER, primary)
-        lags = [(labels, one["lag_bytes"]) for labels, one, _ in members if one["lag_bytes"] is not None]
+        lags = [(labels, member["lag_bytes"]) for labels, member, _ in members if member["lag_bytes"] is not None]
         yield _gauge("database_lag_bytes", "How far a standby that streams is behind its primary.", MEMBER, lags)
 
     def _copies(self) -> Iterator[core.Metric]:
-        pools = [((one["id"], stack), pool) for one in self._host.clusters for stack, pool in one["pools"].items()]
+        pools = [
+            ((cluster["id"], stack), pool)
+            for cluster in self._host.clusters
+            for stack, pool in cluster["pools"].items()
+        ]
         safe = [(labels, any(copy["takes_over"] for copy in pool["copies"])) for labels, pool in pools]
         yield _gauge("copy_takes_over", "Whether a stack would fail over to a copy automatically.", STACK, safe)
         copies = [((*labels, copy["node"]), copy["age_s"]) for labels, pool in pools for copy in pool["copies"]]
@@ -124,25 +136,29 @@ class _Collector:
 
     def _ports(self) -> Iterator[core.Metric]:
         ports = [
-            ((cluster["id"], one["service"], str(one["port"])), one)
+            ((cluster["id"], port["service"], str(port["port"])), port)
             for cluster in self._host.clusters
-            for one in cluster["ports"]
+            for port in cluster["ports"]
         ]
         for (name, text), field in zip(OF_PORTS.items(), ("connections", "unserved", "received", "sent"), strict=True):
-            yield _counter(f"port_{name}", text, PORT, [(labels, one[field]) for labels, one in ports])
-        answers = [((*labels, code), many) for labels, one in ports for code, many in one["answers"].items()]
+            yield _counter(f"port_{name}", text, PORT, [(labels, port[field]) for labels, port in ports])
+        answers = [((*labels, code), many) for labels, port in ports for code, many in port["answers"].items()]
         yield _counter("port_responses", "HTTP responses, by status class.", (*PORT, "code"), answers)
         took = core.HistogramMetricFamily(
             "raftyard_port_response_seconds",
             "Time from an HTTP request to the start of its response.",
             labels=PORT,
         )
-        for labels, one in ports:
-            took.add_metric(labels, list(one["took"].items()), one["took_s"])
+        for labels, port in ports:
+            took.add_metric(labels, list(port["took"].items()), port["took_s"])
         yield took
 
     def _raft(self) -> Iterator[core.Metric]:
-        members = [((one["id"], member["node"]), member) for one in self._host.clusters for member in one["members"]]
+        members = [
+            ((cluster["id"], member["node"]), member)
+            for cluster in self._host.clusters
+            for member in cluster["members"]
+        ]
         for name, text in OF_RAFT.items():
             yield _gauge(f"raft_{name}", text, NODE, [(labels, member[name]) for labels, member in members])
         roles = [((*labels, role), member["role"] == role) for labels, member in members for role in ROLES]

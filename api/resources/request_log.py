@@ -25,7 +25,7 @@ class RequestLogResource(LogsResource):
     def on_get(  # type: ignore[override]
         self, req: Request, resp: Response, cluster: str, service: str | None = None
     ) -> None:
-        """The last requests to domains, from all hosts; ?errors=true selects those with a status of 500 or more."""
+        """The last requests to domains, from all hosts; ?errors=true selects requests with a status of 500 or more."""
         now_ns = time.time_ns()
         selection = log_query(req, service, None, now_ns, _select_stacks(req, cluster))
         if selection.slot is not None and service is None:

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 
 FORMAT = 3
 """The format of the backup file. Newer ones are rejected. Format 1 identified members only by their names. Format 3 is
-that of clusters on several hosts, and all others still have format 2."""
+for clusters on several hosts, and all others still have format 2."""
 ENCRYPTED_FORMAT = 4
 """The logs are compressed and encrypted."""
 
@@ -166,7 +166,7 @@ def read_cluster(folder: ClusterFolder, notes: list[str], cipher: Cipher | None)
 def up_to_date(log: Restored) -> tuple[int, int, bool]:
     """The order of logs (§3.6.1): by the term of the last entry, then by its index.
 
-    If all logs of a new cluster are empty, only those of the first voters contain their names.
+    If all logs of a new cluster are empty, only the first voters' logs contain their names.
     """
     last_term = log.terms[-1] if log.terms else log.base_term
     return (last_term, log.first_index + len(log.terms) - 1, bool(log.membership.voters))
@@ -273,7 +273,7 @@ def _read(file: Path, cipher: Cipher | None = None) -> tuple[_Contents, list[Cop
 
 
 def _put_back(folder: ClusterFolder, home: HomeFile, log: Restored) -> None:
-    """Write the log for every member, under the member's own ID. Those that did not take part start without data."""
+    """Write the log for every member, under the member's own ID. Members that did not take part start without data."""
     members = {name_of(member): member for member in _membership(log).members}
     for node in home.made:
         make_folder(folder.path, 0o700)

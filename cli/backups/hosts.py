@@ -34,7 +34,7 @@ Copy = tuple[HomeFile, Restored]
 
 def copy_clusters(client: HttpClient) -> list[Copy]:
     """All clusters of a server, each with everything that was acknowledged before. Raises RaftyardError."""
-    listed = [one["id"] for one in client.ask_server("GET", "clusters", limit=PAGE)["results"]]
+    listed = [cluster["id"] for cluster in client.ask_server("GET", "clusters", limit=PAGE)["results"]]
 
     def read_part(cluster: str, version: int, offset: int) -> Answer:
         part = client.ask_server("GET", f"clusters/{cluster}/copy", version=version, offset=offset)
@@ -44,7 +44,8 @@ def copy_clusters(client: HttpClient) -> list[Copy]:
 
 
 def as_copy(state: CopiedState, port: int | None = None) -> Copy:
-    """`port` is that of the server, which the state only knows if it has hosts."""
+    """Turn a copied state into the files of a backup. `port` is the server's port, which the state only knows if it has
+    hosts."""
     home = HomeFile(spec=ClusterSpec(cluster=state.cluster, nodes=()), nodes=(), first=(), base=port)
     return home, _log(state.index, state.term, Membership(), state.data)
 
@@ -135,7 +136,7 @@ def in_one_process(copies: Sequence[Copy], prepare: Callable[[str, ClusterState]
 
 
 def _nested_in(parent: str, replay: Replay) -> dict[str, ClusterSpec]:
-    """The services that are clusters, with a node for each replica. Those of lost nodes are replaced first."""
+    """The services that are clusters, with a node for each replica. Replicas on lost nodes are replaced first."""
     state = replay.state
     while state.nested() and (plan := plan_repair(state)) is not None:
         made_at = state.applied_index
@@ -153,7 +154,7 @@ def _nested_in(parent: str, replay: Replay) -> dict[str, ClusterSpec]:
 
 
 def _free_port(port: int, base: int, taken: dict[int, None]) -> int:
-    """Nodes of different hosts can have the same port. On a single host, one of them gets that of the next hundred.
+    """Nodes of different hosts can have the same port. On a single host, one of them moves up by a hundred.
     `taken` contains the distances from the program's port, which the restored nodes keep."""
     while port - base in taken:
         port += PORTS_A_CLUSTER

@@ -99,15 +99,15 @@ def recover(folder: Path, cipher: Cipher | None = None, *, accepts_loss: bool) -
         host = hosts_file.read(folder, cipher)
         if host is None or not host.hosts.all:
             raise CannotRecover(f"{folder} does not belong to a multi-host cluster")
-        clusters = [_Cluster(one) for one in data.clusters()]
-        if not any(one.id == "0" and one.logs for one in clusters):
+        clusters = [_Cluster(folder) for folder in data.clusters()]
+        if not any(cluster.id == "0" and cluster.logs for cluster in clusters):
             raise CannotRecover(f"{folder} has no copy of the state of cluster 0; recover on another host")
         if accepts_loss:
             # Cluster 0 is last, so that the command can be repeated until everything is done.
-            for one in sorted(clusters, key=lambda one: one.id == "0"):
-                if one.logs:
-                    one.go_on_alone(host)
-            own = tuple([one for one in host.hosts.all if one.id == host.id])
+            for cluster in sorted(clusters, key=lambda cluster: cluster.id == "0"):
+                if cluster.logs:
+                    cluster.go_on_alone(host)
+            own = tuple([record for record in host.hosts.all if record.id == host.id])
             alone = msgspec.structs.replace(host.hosts, all=own)
             hosts_file.write(folder, msgspec.structs.replace(host, hosts=alone, elsewhere={}), cipher)
         return "\n".join(_summary(host, clusters, accepts_loss=accepts_loss))
@@ -118,13 +118,13 @@ def recover(folder: Path, cipher: Cipher | None = None, *, accepts_loss: bool) -
 
 
 def _summary(host: HostsFile, clusters: list[_Cluster], *, accepts_loss: bool) -> list[str]:
-    others = ", ".join(f"{one.id} ({one.address})" for one in host.hosts.all if one.id != host.id)
+    others = ", ".join(f"{other.id} ({other.address})" for other in host.hosts.all if other.id != host.id)
     lines = []
-    for one in clusters:
-        if one.logs:
-            lines.append(f"cluster {one.id}: continues after entry {one.last}; later changes are lost")
-        elif one.home.spec.parent is None:
-            lines.append(f"cluster {one.id}: has no copy of its state here, and is lost; remove it afterwards")
+    for cluster in clusters:
+        if cluster.logs:
+            lines.append(f"cluster {cluster.id}: continues after entry {cluster.last}; later changes are lost")
+        elif cluster.home.spec.parent is None:
+            lines.append(f"cluster {cluster.id}: has no copy of its state here, and is lost; remove it afterwards")
     if accepts_loss:
         rejoin = "on the others, run raftyard replicas remove DATA_DIRECTORY, delete that directory, and join again"
         return [*lines, f"removed: {others}", f"start this host with raftyard serve; {rejoin}"]

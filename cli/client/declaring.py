@@ -6,7 +6,7 @@
         \"""List services.\"""
         return client.all("services")
 
-`shown_as` is for commands that show something, `add_actions` and `for_each` for those that do something to each of
+`shown_as` is for commands that show something, `add_actions` and `for_each` for commands that do something to each of
 several things, and `with_client` for all others.
 """
 

@@ -34,7 +34,7 @@ def find_docker_login(registry: str) -> RegistryLogin | None:
 
 
 def _list_config_files() -> Iterator[Path]:
-    """Under sudo, the files of the user who has typed the command follow those of root."""
+    """Yield Docker's configuration files. Under sudo, root's file comes first, and then the calling user's."""
     yield Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker", "config.json")
     if home := find_sudo_home():
         yield Path(home, ".docker", "config.json")

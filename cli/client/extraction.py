@@ -21,7 +21,8 @@ def extract(archive: tarfile.TarFile, member: tarfile.TarInfo, into: Path) -> st
 
 
 def extract_without_filter(archive: tarfile.TarFile, member: tarfile.TarInfo, into: Path) -> str:
-    """The same before Python 3.11.4, as on Debian 12. Nothing is written through a symbolic link."""
+    """Extract a member safely before Python 3.11.4, as on Debian 12, which has no filter for that. Nothing is written
+    through a symbolic link."""
     root = into.resolve()
     path = _inside(root, member.name)
     if member.isdir():
@@ -52,6 +53,6 @@ def extract_without_filter(archive: tarfile.TarFile, member: tarfile.TarInfo, in
 def _inside(root: Path, name: str) -> Path:
     """The path of a member, if only real directories below `root` lead to it."""
     path = Path(os.path.normpath(root / name.lstrip("/")))
-    if not path.is_relative_to(root) or any((root / one).is_symlink() for one in path.relative_to(root).parents):
+    if not path.is_relative_to(root) or any((root / parent).is_symlink() for parent in path.relative_to(root).parents):
         raise tarfile.ExtractError(f"{name!r} is outside the destination, or behind a symbolic link")
     return path

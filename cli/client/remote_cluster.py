@@ -1,8 +1,8 @@
 """An existing cluster, controlled over REST: for scenarios with --url, and to copy its events.
 
-`RemoteCluster` replaces the front door of a scenario's own cluster. It accepts the same messages and sends each one
-as a request. All verbs therefore work as on a cluster that the scenario has started, except for those that need
-access to the process (crash, pause, disk, clock, ...), which `play` rejects.
+`RemoteCluster` replaces the front door of a scenario's own cluster. It accepts the same messages and sends each one as
+a request. All verbs therefore work as on a cluster that the scenario has started, unless they need access to the
+process (crash, pause, disk, clock, ...), which `play` rejects.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ THREADS = 8
 
 
 class Api(HttpClient):
-    """The REST API of a server. `url` is that of the server or of one of its clusters."""
+    """The REST API of a server. `url` points to the server, or to one of its clusters."""
 
     def __init__(self, url: str, token: str | None = None) -> None:
         super().__init__(url, token=token, timeout_s=PATIENCE_S)

@@ -35,7 +35,7 @@ def load_for_client(
     """
     given = dict(os.environ if environ is None else environ)
     if given.get("RAFTYARD_TOKEN", "").strip():
-        given["TOKEN"] = given["RAFTYARD_TOKEN"]  # TOKEN is that of an application.
+        given["TOKEN"] = given["RAFTYARD_TOKEN"]  # TOKEN belongs to an application.
     is_installed = False
     if is_server_folder(folder, given):
         given = _read_dotenv(folder) | given

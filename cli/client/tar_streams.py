@@ -15,7 +15,7 @@ from ..errors import Failed
 from .channels import MOST_SENT, Channel
 
 TAR_ENV = {"TAR_OPTIONS": "--no-unquote"}
-"""GNU tar would read backslashes in names as escapes. That of BusyBox does not, and would refuse the option."""
+"""GNU tar would read backslashes in names as escapes. BusyBox's tar does not, and would refuse the option."""
 _MISSING = (126, 127)
 _MOST_SAID = 500
 """The number of bytes of its errors that are shown."""

@@ -41,7 +41,7 @@ def full_volume_name(client: Client, name: str, project: str, *, is_stated: bool
 
 
 def _list_mounted_volumes(client: Client) -> Iterator[str]:
-    """Yield the volumes in the specs of services. The server only lists those that a replica has used."""
+    """Yield the volumes in the specs of services. The server only lists a volume once a replica has used it."""
     for service in client.all("services")["results"]:
         for mount in service["spec"].get("volumes", ()):
             if mount.get("source"):

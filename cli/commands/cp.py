@@ -100,7 +100,9 @@ def _fetch(client: Client, source: _Place, target: Path) -> None:
     if _is_content(source.path) or name in ("", ".."):
         folder, name = source.path, "."
     into = target if target.is_dir() else target.parent
-    renamed = (name if name != "." else "") if target.is_dir() else target.name
+    renamed = target.name
+    if target.is_dir():
+        renamed = "" if name == "." else name
     if not into.is_dir():
         raise Invalid(f"there is no directory {into}")
     task = running_replica(client, source.replica)["id"]

@@ -123,7 +123,7 @@ def _wait_for_records(client: Client, name: str) -> None:
             records = [record for record in found["results"] if record["zone"] == name]
             if problem := printable(zone.get("problem", "")):
                 break
-            if zone.get("is_read") and all(one["wanted"] == one["addresses"] for one in records):
+            if zone.get("is_read") and all(record["wanted"] == record["addresses"] for record in records):
                 return
     why = problem or f"this takes more than {WRITTEN_S:g} s"
     raise Failed(f"{name} was added, but its records are not written yet: {why}; see `raftyard dns list`")

@@ -78,7 +78,7 @@ def events(
 ) -> None:
     """Print the cluster's events, one per line.
 
-    Changes, problems and the cluster's decisions are kept across restarts. To see those of the last week, add
+    Changes, problems and the cluster's decisions are kept across restarts. To see the last week, add
     --since 7d.
 
     -o json prints the complete data of each event.

@@ -1,4 +1,4 @@
-"""`raftyard forward`: a port of this machine leads to that of a replica."""
+"""`raftyard forward`: forwards a port of this machine to a replica's port."""
 
 from __future__ import annotations
 

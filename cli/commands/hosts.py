@@ -71,7 +71,7 @@ for _name in ("drain", "pause", "activate"):
 def leave(client: Client, accept_loss: bool) -> None:
     """Remove this host from its cluster. Its replicas start on other hosts. Stop its server afterwards."""
     hosts = client.ask("GET", "hosts")["results"]
-    here = next((one["id"] for one in hosts if one["is_here"]), None)
+    here = next((host["id"] for host in hosts if host["is_here"]), None)
     if here is None or len(hosts) == 1:
         raise Failed("this server is the only one of its cluster; stop it instead")
     outcome, *notes = _remove_host(client, here, accept_loss)

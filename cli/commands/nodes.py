@@ -103,7 +103,7 @@ def _drain(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s: 
 
 
 def _begun(name: str, drained: Answer, *, move_volumes: bool) -> str:
-    members = {one["service"]: one for one in drained.get("drain", {}).get("databases", ())}
+    members = {database["service"]: database for database in drained.get("drain", {}).get("databases", ())}
     kept = drained.get("drain", {}).get("taken_over", {})
     stays = [service for service in drained.get("drain", {}).get("stays", ()) if service not in (*members, *kept)]
     parts = [f"{name} is being drained", *[f"{service} stays on this host: {why}" for service, why in kept.items()]]

@@ -1,6 +1,6 @@
 """`raftyard plan`: which replicas a change would start, stop, move and leave waiting. Nothing is changed.
 
-Exit codes: 0 if no more replicas would wait than now, otherwise 1. All others are those of cli/errors.py.
+Exit codes: 0 if no more replicas would wait than now, otherwise 1. cli/errors.py defines all other codes.
 """
 
 from __future__ import annotations

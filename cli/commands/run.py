@@ -114,7 +114,8 @@ def _choose_command(
 ) -> tuple[list[str] | None, tuple[str, ...]]:
     """Return the entrypoint and the command by the rules of Docker, as `run_command` takes them."""
     if entrypoint is None:
-        prefix, own = spec.get("entrypoint"), () if command else tuple(spec.get("command", ()))
+        prefix = spec.get("entrypoint")
+        own = () if command else tuple(spec.get("command", ()))
         if any(HIDDEN in word for word in own):
             raise Invalid("the service's command contains a credential that the server hides; specify the command")
         command = command or own

@@ -130,7 +130,7 @@ def _play(files: tuple[str, ...], options: dict[str, Any], reports: dict[str, Pa
 
 def _confirm_drill(door: RemoteDoor, scenarios: list[Scenario], *, is_agreed: bool) -> None:
     """Ask before real services or nodes are changed. Users know the faults that they have written themselves, but not
-    those of a built-in scenario."""
+    the faults of a built-in scenario."""
     from raftyard.actors.scenarios import stories
     from raftyard.actors.scenarios.existing_cluster import list_risks
 
@@ -191,7 +191,10 @@ def _asked(ask: Callable[[], _Answer]) -> _Answer:
         return ask()
     except RaftyardError as error:
         is_wrong = isinstance(error, InvalidRequest) or (isinstance(error, Rejected) and error.status != 404)
-        code = _UNREACHABLE if isinstance(error, Unavailable) else _WRONG if is_wrong else _NOT_FOUND
+        if isinstance(error, Unavailable):
+            code = _UNREACHABLE
+        else:
+            code = _WRONG if is_wrong else _NOT_FOUND
         raise Failed(f"{error}; {error.hint}" if error.hint else str(error), code) from None
 
 
@@ -361,7 +364,7 @@ def _timeline(log: Path, page: Path, cluster: str | None) -> None:
         raise click.UsageError(f"{log} has no events of cluster {cluster!r}; it contains {', '.join(known) or 'none'}")
     of = cluster or main_cluster(events)
     _save(page, _page(of_cluster(events, of), title=log.name))
-    others = [one for one in known if one != of]
+    others = [other for other in known if other != of]
     more = f" of cluster {of}; --cluster shows {' or '.join(others)}" if others else ""
     click.echo(f"{page}: {len(of_cluster(events, of))} events{more}")
 
@@ -486,8 +489,8 @@ def _read_all(
 
 
 def _read_or_tell(file: str, nodes: tuple[str, ...] | None = None, hosts: tuple[str, ...] = ()) -> Scenario | None:
-    """A file or a built-in scenario. None if errors were reported, including those that only apply to an existing
-    cluster."""
+    """Read a file or a built-in scenario. If it has errors, even ones that only apply to an existing cluster, print
+    them and return None."""
     from raftyard.actors.scenarios import WrongScenario, find_scenario, read_scenario_file
     from raftyard.actors.scenarios.existing_cluster import check_outside
 

@@ -64,7 +64,7 @@ class ServiceChange(msgspec.Struct, frozen=True, kw_only=True):
     left: tuple[str, ...] = ()
     """Domains to have in addition, and those to give up."""
     version: int | None = None
-    """That of the service to which the change belongs, if it depends on it."""
+    """The version of the service on which the change is based, if that matters."""
 
     def on(self, client: Client, name: str) -> ServiceChange:
         """The change with all ports and domains that the service then has. A patch replaces whole lists."""
@@ -117,7 +117,8 @@ version_option = click.option("--version", type=click.IntRange(min=0), help="Fai
 
 
 def with_change(command: _Command) -> _Command:
-    """Adds the options of `with_new_spec`, and those that remove something. The command receives a ServiceChange."""
+    """Adds the options of `with_new_spec`, and the options that remove something. The command receives a
+    ServiceChange."""
 
     @_spec_file
     @click.option("--patch", metavar="JSON", help="Change these fields, as in a PATCH request.")
@@ -186,7 +187,7 @@ def _words(line: str) -> list[str]:
 
 
 def _fields(**given: Any) -> dict[str, Any]:
-    """Those that are given."""
+    """Leave out the fields that are None."""
     return {field: value for field, value in given.items() if value is not None}
 
 

@@ -134,8 +134,9 @@ def _follow(client: Client, name: str, timeout_s: float, has_changed: Callable[[
         return bool(standbys.get("survives_failure")) and has_changed(standbys)
 
     is_in_time = wait_until(is_done, timeout_s)
-    for line in standbys_of(standbys) if standbys else ():
-        click.echo(line)
+    if standbys:
+        for line in standbys_of(standbys):
+            click.echo(line)
     if not is_in_time:
         echo_wrapped(f"raftyard: not finished after {timeout_s:g} s; see why with `raftyard status`", err=True)
         raise click.exceptions.Exit(LATE)

@@ -60,7 +60,7 @@ def _with_exit_code(command: Callable[..., None]) -> Callable[..., None]:
 def status(client: Client, selection: Selection) -> Status:
     """Show the cluster's health, its problems, and how to fix them.
 
-    With the NAME of a stack or service, also list its services. The health is always that of the whole cluster.
+    With the NAME of a stack or service, also list its services. The health always covers the whole cluster.
     """
     answer = ask_status(client)
     if selection.names or selection.project:

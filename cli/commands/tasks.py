@@ -29,5 +29,5 @@ def _list(client: Client, service: str | None, node: str | None) -> Answer:
         return listed
     there = client.ask("GET", f"nodes/{node}")
     address = f"{there['host']}:{there['port']}"
-    results = [one for one in listed["results"] if one["node"] == address]
+    results = [task for task in listed["results"] if task["node"] == address]
     return {"metadata": {"count": len(results)}, "results": results}

@@ -56,7 +56,9 @@ def _details(shown: Answer) -> list[str | Rows]:
     move = [] if shown.get("move") is None else [described(shown["move"])]
     if "pool" in shown:
         where += f" It is copied together with the other volumes of {shown['pool']['stack']}."
-    behind = [f"The copy on {one['node']} is behind: {one['problem']}" for one in pool_copies(shown) if one["problem"]]
+    behind = [
+        f"The copy on {copy['node']} is behind: {copy['problem']}" for copy in pool_copies(shown) if copy["problem"]
+    ]
     return [where, *behind, *move, *summarize_backups(shown), Rows(VOLUMES, copies_of([shown]))]
 
 
@@ -155,7 +157,7 @@ def _use(client: Client, name: str, node: str, accept_loss: bool) -> None:
 
 def _preview_choice(client: Client, known: Any, node: str) -> tuple[str, list[Any]]:
     """Return the ID of a node, and the dangers of continuing with its data."""
-    if all(node != one["id"] for one in client.nodes()):
+    if all(node != known["id"] for known in client.nodes()):
         node = client.node(node)["id"]  # It is another name of its machine.
     return node, ask_choice_dangers(client, _path(known["name"]), known, node)
 
@@ -216,7 +218,7 @@ def _remove(client: Client, name: str, node: str | None, all_copies: bool, accep
     if node in targets and node not in nodes:
         stack = shown["pool"]["stack"]
         raise Failed(f"{node} has a copy of the whole stack {stack}; to delete it, deploy {stack} with fewer `copies`")
-    current = [one for copy in shown["copies"] if copy["data"] == "current" for one in copy["nodes"]]
+    current = [holder for copy in shown["copies"] if copy["data"] == "current" for holder in copy["nodes"]]
     if targets and not accept_loss and (node or nodes[0]) in current:
         raise Failed(f"deleting {name} also deletes it from the copy on {some(targets)}; to do so, add --accept-loss")
     for chosen in [node] if node else nodes:

@@ -67,7 +67,9 @@ def install(
     given = pairs(settings)
     if "TOKEN" in given:
         raise Invalid(f"other users can see options; write TOKEN to {SETTINGS}, and run raftyard install there")
-    consent: Consent = "yes" if is_sure else "ask" if _has_terminal() else "no"
+    consent: Consent = "yes"
+    if not is_sure:
+        consent = "ask" if _has_terminal() else "no"
     if machine is not None:
         add_host(machine, [f"--set={setting}" for setting in settings], consent, is_worker=is_worker)
         return

@@ -83,15 +83,15 @@ def provide_dependencies(settings: Settings, consent: Consent) -> bool:
         return False
     if offered := _select_offered(packages):
         install_packages(offered)
-    for line in described([one for one in look_for_dependencies(settings) if one not in found]):
+    for line in described([program for program in look_for_dependencies(settings) if program not in found]):
         click.echo(line)
     return True
 
 
 def look_for_dependencies(settings: Settings) -> list[Found]:
-    """Those that a server with these settings can use. Raises Failed if its engine cannot work."""
+    """Look for the programs that a server with these settings can use. Raises Failed if its engine cannot work."""
     if settings.runtime and "container" not in settings.runtime:
-        return [_look_for(one) for one in FOR_ALL]
+        return [_look_for(dependency) for dependency in FOR_ALL]
     has_module = Path("/sys/module/wireguard").exists() or succeeds(_path("modinfo") or "modinfo", "wireguard")
     wanted = (*FOR_ALL, *FOR_CONTAINERS, *(() if has_module else (WIREGUARD_GO,)))
     # Copies do not work with Podman, which is also what dnf would install.
@@ -101,21 +101,26 @@ def look_for_dependencies(settings: Settings) -> list[Found]:
 
 def described(found: Sequence[Found]) -> Iterator[str]:
     """One line for all that are fine, and one for each of the others."""
-    fine = [one for one in found if one.version is not None and not one.is_too_old]
+    fine = [program for program in found if program.version is not None and not program.is_too_old]
     if fine:
-        yield f"found: {', '.join([f'{one.dependency.name} {one.version}'.strip() for one in fine])}"
-    for one in found:
-        name, oldest, purpose = one.dependency.name, one.dependency.oldest, one.dependency.purpose
-        if one.version is None:
+        yield f"found: {', '.join([f'{program.dependency.name} {program.version}'.strip() for program in fine])}"
+    for program in found:
+        name, oldest, purpose = program.dependency.name, program.dependency.oldest, program.dependency.purpose
+        if program.version is None:
             yield f"missing: {name}, for {purpose}"
-        elif one.is_too_old:
-            yield f"too old: {name} {one.version}; {purpose} need {oldest} or later"
+        elif program.is_too_old:
+            yield f"too old: {name} {program.version}; {purpose} need {oldest} or later"
 
 
 def missing_packages(found: Sequence[Found]) -> list[str]:
-    """Those that this distribution can install. A program that is too old usually is the newest one that it has."""
-    missing = [one.dependency for one in found if one.version is None]
-    packages = [one.apt if _path("apt-get") else one.dnf if _path("dnf") else "" for one in missing]
+    """List the missing packages that this distribution can install. A program that is too old is left out, because the
+    distribution usually has no newer one."""
+    missing = [program.dependency for program in found if program.version is None]
+    packages = []
+    if _path("apt-get"):
+        packages = [dependency.apt for dependency in missing]
+    elif _path("dnf"):
+        packages = [dependency.dnf for dependency in missing]
     return [package for package in packages if package]
 
 

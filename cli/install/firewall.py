@@ -31,7 +31,7 @@ class Opening(NamedTuple):
 
 
 def active_firewall() -> Firewall | None:
-    """The one that filters packets now, if it is one of these."""
+    """Find the firewall that filters packets now, if it is one that we know."""
     environment = os.environ | {"LC_ALL": "C", "LANGUAGE": "C", "PATH": SEARCHED}
     if succeeds("firewall-cmd", "--state", env=environment):
         return "firewalld"
@@ -51,14 +51,16 @@ def ports_to_open(settings: Settings, firewall: Firewall | None) -> Iterator[str
         return
     if firewall is None:
         yield "ports to open in any firewall in front of this machine:"
-        for one in openings:
-            yield f"  {' and '.join(map(str.upper, one.protocols))} {', '.join(map(str, one.ports))}: {one.purpose}"
+        for opening in openings:
+            protocols = " and ".join(map(str.upper, opening.protocols))
+            ports = ", ".join(map(str, opening.ports))
+            yield f"  {protocols} {ports}: {opening.purpose}"
         return
     yield f"{firewall} is active; open these ports, if you have not already:"
     list_commands = {"ufw": _ufw, "firewalld": _firewalld, "iptables": _iptables}[firewall]
-    for one in openings:
-        yield f"  # {one.purpose}"
-        yield from (f"  sudo {command}" for command in list_commands(one))
+    for opening in openings:
+        yield f"  # {opening.purpose}"
+        yield from (f"  sudo {command}" for command in list_commands(opening))
     if firewall == "firewalld":
         yield "  sudo firewall-cmd --reload"
     if firewall == "iptables":  # `netfilter-persistent save` would also save Docker's rules.
@@ -98,6 +100,7 @@ def _firewalld(opening: Opening) -> Iterator[str]:
 
 
 def _iptables(opening: Opening) -> Iterator[str]:
-    source, ports = "-s HOST " if opening.is_private else "", ",".join(map(str, opening.ports))
+    source = "-s HOST " if opening.is_private else ""
+    ports = ",".join(map(str, opening.ports))
     for protocol in opening.protocols:
         yield f"iptables -I INPUT {source}-p {protocol} -m multiport --dports {ports} -j ACCEPT"

@@ -32,8 +32,8 @@ def list_installed_stacks() -> Stacks | None:
 
 
 def hand_back_stacks(stacks: Stacks | None, *, deletes_data: bool) -> bool:
-    """Leave placeholders with the anonymous volumes of these stacks, or else of those that have containers. Data that
-    came from Compose is never deleted. Returns False if that has failed."""
+    """Leave placeholders with the anonymous volumes of these stacks, or else of all stacks that have containers. Data
+    that came from Compose is never deleted. Returns False if that has failed."""
     try:
         if (engine := _find_engine()) is None:
             return True
@@ -42,7 +42,11 @@ def hand_back_stacks(stacks: Stacks | None, *, deletes_data: bool) -> bool:
             stacks = _group_by_stack([(label["raftyard.stack"], label["raftyard.service"]) for label in labels])
         for stack, services in stacks.items():
             hand_back_volumes(engine, stack, services, if_adopted=deletes_data)
-        names = [one.name for one in engine.list_compose_containers() if one.is_placeholder and one.project in stacks]
+        names = [
+            container.name
+            for container in engine.list_compose_containers()
+            if container.is_placeholder and container.project in stacks
+        ]
         is_podman = bool(names) and engine.is_podman()
     except Failed as error:
         lost = "anonymous volumes are kept, but Docker Compose would start without them"

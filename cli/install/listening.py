@@ -66,7 +66,7 @@ def check_dashboard_domain(given: Mapping[str, str]) -> None:
         return
     with suppress(RaftyardError):  # The status reports it later.
         for service in installed_client(ANSWER_S).services():
-            if any(one["name"] == domain for one in service["spec"].get("domains", ())):
+            if any(served["name"] == domain for served in service["spec"].get("domains", ())):
                 raise Invalid(
                     f"DASHBOARD_DOMAIN={domain}: this domain belongs to service {service['name']}; "
                     "choose another one, or first remove it from that service"

@@ -88,7 +88,7 @@ def _run_ssh(destination: str, script: str, sent: bytes, stdout: int | None) -> 
 
 
 def _as_caller() -> list[str]:
-    """With sudo, the keys for SSH are still those of the user who called it."""
+    """The prefix that runs a command as the user who called sudo, and thus with that user's SSH keys."""
     caller = os.environ.get("SUDO_USER", "root")
     return ["runuser", "-u", caller, "--"] if os.geteuid() == 0 and caller != "root" else []
 

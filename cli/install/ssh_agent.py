@@ -30,5 +30,5 @@ def agent_variable(environment: Mapping[str, str], parent: int, processes: Path 
 
 
 def _agent_in(environment: bytes) -> str:
-    variables = [os.fsdecode(one).partition("=") for one in environment.split(b"\0")]
+    variables = [os.fsdecode(entry).partition("=") for entry in environment.split(b"\0")]
     return next((value for name, _, value in variables if name == VARIABLE), "")

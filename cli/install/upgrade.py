@@ -106,7 +106,7 @@ def _ready(client: Client) -> set[str]:
 
 
 def _problems(client: Client) -> list[ProblemView]:
-    return [one for one in ask_health(client)["problems"] if one["severity"] != "notice"]
+    return [problem for problem in ask_health(client)["problems"] if problem["severity"] != "notice"]
 
 
 def _is_same_problem(old: ProblemView, new: ProblemView) -> bool:
@@ -121,8 +121,8 @@ def _wait_until_well(client: Client, host: Answer, before: list[ProblemView]) ->
     new: list[ProblemView] = []
 
     def is_well() -> bool:
-        new[:] = [one for one in _problems(client) if not any(_is_same_problem(old, one) for old in before)]
-        shown = next((one for one in client.ask("GET", "hosts")["results"] if one["id"] == host["id"]), None)
+        new[:] = [problem for problem in _problems(client) if not any(_is_same_problem(old, problem) for old in before)]
+        shown = next((listed for listed in client.ask("GET", "hosts")["results"] if listed["id"] == host["id"]), None)
         return not new and shown is not None and shown["version"] == build_version()
 
     if not _until(is_well):

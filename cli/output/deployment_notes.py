@@ -56,7 +56,10 @@ def seen_from_here(note: ProblemView, url: str) -> ProblemView:
     if host == "localhost" or is_loopback(host) or note["kind"] not in _ADDRESSES:
         return note
     is_local = note["kind"] == "answers-here"
-    instead = "port " if is_local else f"[{host}]:" if ":" in host else f"{host}:"
+    if is_local:
+        instead = "port "
+    else:
+        instead = f"[{host}]:" if ":" in host else f"{host}:"
     addresses = {
         service: [instead + port if (port := _local_port(place)) else place for place in places]
         for service, places in (note.get("addresses") or read_addresses(note["sentence"])).items()

@@ -54,7 +54,7 @@ def has_sentence(kind: str) -> bool:
 
 
 def sentences(events: Iterable[Answer], replicas: dict[str, int] | None = None, *, has_all: bool = False) -> list[Line]:
-    """The events that are relevant to people, oldest first. `has_all` adds those that have no sentence.
+    """The events that are relevant to people, oldest first. `has_all` adds the events that have no sentence.
 
     `replicas` remembers the sizes of services between calls.
     """
@@ -96,7 +96,7 @@ def _short(value: Any) -> str:
     if isinstance(value, list | dict) and len(value) > 3:
         return counted(len(value), "item")
     if isinstance(value, dict):
-        return " ".join(f"{name}={one}" for name, one in value.items())
+        return " ".join(f"{name}={item}" for name, item in value.items())
     if isinstance(value, list):
         return " ".join(map(str, value))
     return _first_line(value)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 EXIT_CODES = {"ok": 0, "changing": 0, "warning": 1, "error": 2}
-"""Those of monitoring plugins."""
+"""The exit codes that monitoring plugins use."""
 
 
 def ask_health(client: Client) -> HealthView:

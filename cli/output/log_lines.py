@@ -65,7 +65,7 @@ class LogSummary:
             yield page["results"]
 
     def add(self, metadata: Answer) -> None:
-        """Add the metadata of a page. That of a last page covers its whole log."""
+        """Add the metadata of a page. A last page's metadata covers its whole log."""
         if metadata.get("has_more"):
             return
         self.replicas += metadata["replicas"]

@@ -171,7 +171,9 @@ def pool_copies(volume: Answer) -> list[Answer]:
 
 
 def _row_of_pool(volume: Answer, copy: Answer) -> Answer:
-    data = "copy, ready for failover" if copy["takes_over"] else "copy" if copy["exists"] else "no copy yet"
+    data = "copy" if copy["exists"] else "no copy yet"
+    if copy["takes_over"]:
+        data = "copy, ready for failover"
     if copy["exists"] and copy["problem"]:
         data = f"lagging {data}"
     return copy | {"name": volume["name"], "nodes": [copy["node"]], "data": data}

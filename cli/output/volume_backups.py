@@ -91,7 +91,7 @@ def follow_backup(client: Client, path: str) -> None:
 
 @interruptible("no longer waiting; the volume is still being restored")
 def follow_restore(client: Client, path: str) -> None:
-    """The same until a backup has been restored."""
+    """Show the progress of a restore, and wait until it has ended."""
     click.echo(_restoring(_shown(client, path)))
     shown = _after(client, path, "restore")
     if shown["restore_problem"]:
@@ -115,7 +115,9 @@ def count_running(client: Client, path: str) -> dict[str, int]:
 def follow_restart(client: Client, running: dict[str, int]) -> None:
     """Wait until services have as many running replicas as before. Raises Failed if they do not come back."""
     late = list(running)
-    for services in poll(client.services, RESTART_S, max_pause_s=0.5) if late else ():
+    if not late:
+        return
+    for services in poll(client.services, RESTART_S, max_pause_s=0.5):
         awaited = [service for service in services if service["name"] in late and _lacks_replicas(service, running)]
         late = [service["name"] for service in awaited]
         if all(service["given_up"] for service in awaited):

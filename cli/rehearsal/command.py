@@ -1,6 +1,6 @@
 """`raftyard rehearse`: what failures and releases would do to the project in the current directory.
 
-Exit codes: 1 if a limit is exceeded, or a service does not start. All others are those of cli/errors.py.
+Exit codes: 1 if a limit is exceeded, or a service does not start. cli/errors.py defines all other codes.
 """
 
 from __future__ import annotations
@@ -111,8 +111,9 @@ def rehearse(sources: Sources, name: str, **options: Any) -> None:
     if options["save_advice"] is not None:
         note = save_advice(options["save_advice"], report.override, [*write_credits(report)], sources, name)
         click.echo(printable(f"raftyard: {note}"), err=True)
-    for guess in list_data_guesses(report.project) if options["max_data_loss"] is not None else ():
-        click.echo(printable(f"raftyard: warning: --max-data-loss relies on a guess. {guess}"), err=True)
+    if options["max_data_loss"] is not None:
+        for guess in list_data_guesses(report.project):
+            click.echo(printable(f"raftyard: warning: --max-data-loss relies on a guess. {guess}"), err=True)
     if violations:
         raise Failed("\n  ".join(("the rehearsal has failed:", *violations)))
 
@@ -129,7 +130,8 @@ def _run_rehearsal(reader: ProjectReader, options: dict[str, Any]) -> Report:
             _replace_line("")
             click.echo("\n".join(write_result(report)))
 
-    project, change = reader.read_project(), reader.change_project if options["with_advice"] else None
+    project = reader.read_project()
+    change = reader.change_project if options["with_advice"] else None
     events, seeds = _select_events(project, options["events"]), range(1, options["seeds"] + 1)
     rehearsal = Rehearsal(project, events, seeds, change=change, on_progress=_show_progress, on_first_report=show_table)
     gc.set_threshold(50_000, 20, 50)  # Simulations create many objects, of which few are in cycles.

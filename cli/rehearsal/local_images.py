@@ -12,7 +12,7 @@ from raftyard.server.user_engine import user_engine
 
 
 def read_image_volumes(images: Iterable[str]) -> dict[str, tuple[str, ...]]:
-    """Return the paths of the declared volumes, for those of these images that the local engine has."""
+    """Return the paths of the volumes that each image declares. Images that the local engine lacks are left out."""
     found: dict[str, tuple[str, ...]] = {}
     with suppress(EngineAway, EngineRefused):
         engine = user_engine()

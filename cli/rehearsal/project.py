@@ -100,7 +100,7 @@ class ProjectReader:
             cluster,
             ties=ties | cluster.ties,
             start_times_s=cluster.start_times_s | times_s,
-            read_volumes={name: self._images[one.image] for name, one in specs.items() if one.image in self._images},
+            read_volumes={name: self._images[spec.image] for name, spec in specs.items() if spec.image in self._images},
             paths={path: _write_relative(source, loaded, folder) for source, path in moved.items()},
             settings=frozenset([moved.get(source, source) for source in settings]),
             sendable=frozenset([moved[source] for source in sendable]),
@@ -137,7 +137,7 @@ def _relocate_paths(loaded: Loaded) -> dict[str, str]:
 
 
 def _write_relative(source: str, loaded: Loaded, folder: Path) -> str:
-    """Write a path as an override file has to. Those of included files may start from another directory."""
+    """Write a path as an override file has to. Paths in included files may start from another directory."""
     path = loaded.relative[source]
     if os.path.realpath(folder / path) != os.path.realpath(source):
         path = Path(os.path.relpath(source, folder)).as_posix()

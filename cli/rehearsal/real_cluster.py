@@ -63,7 +63,9 @@ def _read_cluster(client: Client, stack: str) -> Surroundings:
             for name, own in tasks.items()
             if (times_s := [task["start_s"] for task in own if "start_s" in task])
         },
-        with_image_volumes=frozenset([slot_with(one["name"])[0] for one in volumes if is_anonymous(one["name"])]),
+        with_image_volumes=frozenset(
+            [slot_with(volume["name"])[0] for volume in volumes if is_anonymous(volume["name"])]
+        ),
         replace_after_s=client.ask("GET", "settings").get("replace_after_s") or REPLACE_AFTER_S,
     )
 

@@ -105,5 +105,8 @@ def _write_effects(advice: Advice) -> str:
 
 def _write_effect(old: Harm, new: Harm, *, is_cache: bool) -> str:
     """Describe the whole harm that remains, and not only the part that has improved."""
-    down = "still down" if new.down_s == inf else f"down for {write_time(new.down_s)}" if new.down_s else "stays up"
+    if new.down_s == inf:
+        down = "still down"
+    else:
+        down = f"down for {write_time(new.down_s)}" if new.down_s else "stays up"
     return f"{down}, {write_loss(new.lost_s)}" if (old.lost_s or new.lost_s) and not is_cache else down

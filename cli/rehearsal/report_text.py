@@ -93,9 +93,13 @@ def _measure_width(cells: Sequence[str]) -> int:
 
 def _list_fates(project: Project, row: Verdicts) -> list[str]:
     data: dict[str, list[str]] = {}
-    for one in sorted(row.data.values(), key=lambda one: -one.lost_s):
-        fate = write_loss(one.lost_s, has_backup=one.has_backup) if one.verdict == "lost" else _FATES[one.verdict]
-        data.setdefault(fate, []).append(name_volume(project, one))
+    for volume in sorted(row.data.values(), key=lambda volume: -volume.lost_s):
+        fate = (
+            write_loss(volume.lost_s, has_backup=volume.has_backup)
+            if volume.verdict == "lost"
+            else _FATES[volume.verdict]
+        )
+        data.setdefault(fate, []).append(name_volume(project, volume))
     return [f"{list_names(volumes)}: {fate}" for fate, volumes in data.items()]
 
 

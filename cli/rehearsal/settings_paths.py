@@ -14,7 +14,7 @@ def find_settings(loaded: Loaded, folder: Path) -> list[str]:
     """List the sources of the writable mounts whose content comes with the project, so that a lost host loses none."""
     binds = [bind for bind in binds_in(loaded.document) if not bind.read_only]
     builds = [service.get("build") for service in loaded.document["services"].values()]
-    contexts = [folder / (one if isinstance(one, str) else one.get("context", ".")) for one in builds if one]
+    contexts = [folder / (build if isinstance(build, str) else build.get("context", ".")) for build in builds if build]
     inside = {bind.source: bind.source for bind in binds if Path(bind.source).is_relative_to(folder)}  # As with $PWD.
     paths = [
         RelativePath(written, source, own)

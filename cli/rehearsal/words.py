@@ -99,7 +99,9 @@ def list_assumptions(report: Report) -> Iterator[str]:
     if project.assumed_volumes:
         yield f"The images of {join(project.assumed_volumes)} declare volumes, as the official ones do."
     yield from list_data_guesses(project)
-    if local := [project.write_path(name) for name, one in find_backups(project).items() if one.to.startswith("/")]:
+    if local := [
+        project.write_path(name) for name, backup in find_backups(project).items() if backup.to.startswith("/")
+    ]:
         yield f"The backups of {join(local)} are on the host's own disk, not on a network drive."
     if tied := [name for name in project.specs if name in project.surroundings.ties]:
         yield f"The files or permissions of one host are needed by {join(tied)}."

@@ -17,7 +17,8 @@ from .output import TO_JOIN
 
 MOST = 9
 REST, PEERS = 10, 20
-"""Ports of the processes, counted from that of the first one, which the nodes' own follow."""
+"""Where the processes' ports begin, as offsets from the first process's port. The nodes' own ports directly follow that
+port."""
 JOIN = f"{TO_JOIN}raftyard "
 
 
@@ -57,7 +58,9 @@ class _Processes:
         """One after the other when they are new, so that each gets the next name."""
         folder = self._data / f"host-{number}"
         is_new = not (folder / "hosts.json").exists()
-        words = ["serve"] if not is_new else ["init"] if not number else self._command
+        words = ["serve"]
+        if is_new:
+            words = self._command if number else ["init"]
         process = subprocess.Popen(
             [sys.executable, "-c", "from raftyard.cli import main; main()", *words],
             env=self._environment(number, folder),

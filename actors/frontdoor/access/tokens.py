@@ -46,8 +46,8 @@ class TokenTable:
         return matching if matching is not None and not self.has_expired(matching) else None
 
     def proof_keys(self) -> tuple[str, ...]:
-        """Those of all valid tokens, with which the server proves its certificate. Hosts that only run replicas have
-        none. Raises Unavailable like `find`."""
+        """The proof keys of all valid tokens, with which the server proves its certificate. Hosts that only run
+        replicas have none. Raises Unavailable like `find`."""
         valid = [record for record in self._known() if not self.has_expired(record)]
         return tuple([record.proof_key for record in valid if record.proof_key])
 

@@ -40,7 +40,7 @@ def resolve(directory: Directory, text: str) -> str:
 
 
 def new_node(directory: Directory, request: AddNodeRequest, host: str, capacity: int, *, is_served: bool) -> NodeSpec:
-    """Complete the request for a node. Missing fields have the given values, or follow those of other nodes.
+    """Complete the request for a node. Missing fields have the given values, or are derived from the other nodes.
 
     With `is_served`, its port will be opened, which is only possible on `host`. Raises Conflict, InvalidRequest.
     """

@@ -36,7 +36,8 @@ class Directory:
         return {"host": address} if address else {}
 
     def hostname_of(self, host: str) -> str:
-        """Empty until one of its nodes has reported it, which only those with real replicas do."""
+        """The host's name. It is empty until one of its nodes has reported it, which only nodes with real replicas
+        do."""
         return self.hostnames.get("" if host == self.hosts.hosts.founder else host, "")
 
     def machine_of_node(self, spec: NodeSpec) -> NodeMachine:

@@ -52,8 +52,8 @@ class Questions:
     def ask(
         self, nodes: tuple[str, ...], message: Callable[[int, str], Message], within_s: float = GATHER_S
     ) -> Promise[Answers]:
-        """Send each node its `message(ref, node)`. Kept with the Answers once all have arrived, or with those that
-        arrived in time."""
+        """Send each node its `message(ref, node)`. The promise resolves when all answers have arrived, or else after
+        `within_s` with the answers so far."""
         return self.ask_actors({node: node_actor(self._door.id, node) for node in nodes}, message, within_s)
 
     def ask_actors(

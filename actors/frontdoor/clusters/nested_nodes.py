@@ -147,8 +147,8 @@ class NestedNodes(Part):
 
     @staticmethod
     def _passes_vote(view: LeaderView, name: str, awaited: list[str]) -> bool:
-        """Whether a draining node still votes, and one of those that wait for a vote will replace it: they are on the
-        same host, which has a single vote."""
+        """Whether a draining node still votes, and an `awaited` node on the same host will take over that host's single
+        vote."""
         hosts = {spec.name: spec.host_id for spec in view.nodes}
         return name in view.voters and has_one_vote_a_host(hosts) and hosts[name] in [hosts[node] for node in awaited]
 

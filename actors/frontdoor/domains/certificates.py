@@ -31,8 +31,8 @@ class Certificates(Part):
     # -- for the web server
 
     def publish(self, view: LeaderView, *, is_again: bool) -> None:
-        """The leader may have other certificates. Its host obtains those that are missing. `is_again`: the web server
-        has to be told even if nothing has changed."""
+        """Pass on the leader's certificates if they have changed. The leader's host obtains the missing ones. With
+        `is_again`, the web server is notified even if nothing has changed."""
         self._view = view
         shown = view.node, view.certificates
         if self._directory.hosts.is_worker or (shown == self._shown_last and not is_again):

@@ -34,7 +34,7 @@ SURVEY_S = 10.0
 PART_S = LOAD_WAIT_S + 10.0
 _ENGINE = engine_actor("container")
 _UPLOAD = re.compile(r"(?P<upload>[0-9a-f]{16})(?:-(?P<host>[0-9a-f]{1,16}))?")
-"""The ID that clients know: that of the receiver, and the host that has it."""
+"""The ID that clients know: the receiver's ID, followed by the host that has it."""
 
 Plans = dict[str, UploadPlan]
 """By host. This one has an empty name."""
@@ -140,7 +140,7 @@ class Uploads(Part):
         return [host for host in hosts.connected if host in able]
 
     def _survey(self, hosts: list[str], message: Callable[..., SurveyImage]) -> Promise[Plans]:
-        """Promise the Plans of those of these hosts whose engines answer."""
+        """Ask the engines of these hosts for their Plans. Engines that do not answer are left out."""
 
         def read(answers: Answers) -> Plans:
             plans = {host: answers[host].value for host in hosts if host in answers and answers[host].error is None}
@@ -162,12 +162,13 @@ class Uploads(Part):
         return self._ask_engines([host], message, within_s).then(read)
 
     def _ask_engines(self, hosts: list[str], message: Callable[..., Message], within_s: float) -> Promise[Answers]:
-        engines, me = {host: f"{_ENGINE}@{host}" if host else _ENGINE for host in hosts}, self._door.context.name
+        engines = {host: f"{_ENGINE}@{host}" if host else _ENGINE for host in hosts}
+        me = self._door.context.name
         return self._questions.ask_actors(engines, lambda ref, name: message(ref=ref, reply_to=me, name=name), within_s)
 
 
 def _select_host(plans: Plans, platform: str) -> str:
-    """Select the host that has most of an image, among those that can run it. Of equal ones, the first is this one."""
+    """Among the hosts that can run an image, select the one that has most of it. In a tie, this host wins."""
     if not plans:
         raise Unavailable("no container engine of the cluster responds", hint="`raftyard status` says why")
     wanted = normalized_platform(platform)

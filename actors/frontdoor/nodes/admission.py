@@ -227,7 +227,8 @@ class Admission(Part):
         return [cluster for cluster, _ in self._table.nodes_of(host) if cluster != FIRST_CLUSTER]
 
     def _further_nodes_of(self, host: str) -> list[tuple[str, str]]:
-        """The nodes of further clusters, as (cluster, name). Those of nested ones leave with the nodes below them."""
+        """The host's nodes in further clusters, as (cluster, name). Nodes of nested clusters are left out, because they
+        leave with the nodes that they run on."""
         there = self._table.nodes_of(host)
         return [place for place in there if place[0] != FIRST_CLUSTER and "." not in place[0]]
 

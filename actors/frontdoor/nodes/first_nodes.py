@@ -31,8 +31,8 @@ def other_hosts(hosts: HostTable, wanted: Sequence[AddNodeRequest]) -> dict[str,
 
 
 def _chosen(hosts: HostTable) -> list[HostRecord]:
-    """This host, then those that respond, then others, but fewer of these: otherwise the cluster could not start
-    without them."""
+    """Choose this host first, then the hosts that respond, and then silent ones. Silent hosts stay a minority, or the
+    cluster could not start without them."""
     if hosts.own is None:
         return []
     if hosts.hosts.rules < Rules.FIRST_NODES_SPAN_HOSTS:

@@ -1,6 +1,6 @@
 """Introduces the host of the leader to hosts that joined before it.
 
-Hosts learn of each other from the leader, and refuse connections from those that they do not know. So a host that was
+Hosts learn of each other from the leader, and refuse connections from hosts that they do not know. So a host that was
 still starting, or was off, while another one joined and became the leader would never hear from a leader again.
 """
 

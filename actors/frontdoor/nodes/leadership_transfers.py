@@ -72,7 +72,7 @@ class LeadershipTransfers(Part):
         self._questions.ask((transfer.leader,), message, PATIENCE_S).on_settled(done)
 
     def _failure(self, transfer: _Transfer, reason: str | None) -> RaftyardError:
-        """Why a transfer failed. `reason` is that of the core."""
+        """Explain why a transfer failed. `reason` comes from the Raft core."""
         target = None if transfer.target is None else self._directory.address_of(transfer.target)
         match reason:
             case "not a voter":

@@ -48,7 +48,7 @@ class ConfigureLink(Message, frozen=True, kw_only=True, gc=False):
 
 
 class LinkTable(Part):
-    """The links between the nodes of a cluster. They belong to the Host, which starts those that no node has used
+    """The links between the nodes of a cluster. They belong to the Host, which starts a link if no node has used it
     yet."""
 
     def __init__(self, shared: PartContext) -> None:

@@ -52,7 +52,8 @@ class Neighbours(Part):
 
     @handles(AskBusyNodes)
     def answer(self, message: AskBusyNodes) -> None:
-        """The nodes are asked, so that this needs no leader. Those of a nested cluster are replicas of its parent."""
+        """Ask the nodes directly, so that no leader is needed. A nested cluster's nodes are left out, because they are
+        replicas of its parent."""
         context, directory = self._door.context, self._directory
         specs = directory.nodes.values() if directory.spec.parent is None else ()
         hosts = {spec.name: host for spec in specs if (host := directory.hosts.host_of(spec)) in message.hosts}

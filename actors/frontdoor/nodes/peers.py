@@ -38,7 +38,7 @@ class Peers(Part):
 
     @handles(CheckPeers)
     def check_peers(self, _: CheckPeers) -> None:
-        """Send each fault, and the end of those that are over."""
+        """Report each current fault, and the end of each fault that is over."""
         table, context, before = self._directory.hosts, self._door.context, self._faults
         problems = table.problems()
         self._faults = {

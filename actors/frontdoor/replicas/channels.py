@@ -47,7 +47,7 @@ START_S = 5.0
 LATE_S = 3.0
 """How much longer than its own limit the answer to a turn may take."""
 _CHANNEL = re.compile(r"(?P<channel>[0-9a-f]{16})(?:-(?P<host>[0-9a-f]{1,16}))?")
-"""The ID that clients know: that of the session, and the host that has it."""
+"""The ID that clients know: the session's ID, followed by the host that has it."""
 _LOST = "start the command again"
 
 

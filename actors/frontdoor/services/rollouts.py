@@ -71,7 +71,7 @@ class Rollouts(Part):
 
     @handles(DescribeRemoval)
     def describe_removal(self, request: DescribeRemoval) -> Promise[RolloutView]:
-        """Judge a removal. Names do not tell the stack of a service, so those of other stacks seem not to exist."""
+        """Judge a removal. A name does not reveal a service's stack, so services of other stacks seem not to exist."""
         by, service, stack = request.by, request.service, request.stack
         if bool(service) == bool(stack):
             raise InvalidRequest("expected either a service or a stack", path="$.service")
@@ -151,7 +151,7 @@ def _check_may_see(by: Author, stack: str) -> None:
 
 
 def _hide_other_stacks(by: Author, services: Facts) -> Facts:
-    """Treat the services that somebody may not see like those that do not exist."""
+    """Treat the services that the caller may not see as if they did not exist."""
     return {
         name: facts if facts and (by.reads_all or facts["service"].get("stack") in (by.stacks or ())) else None
         for name, facts in services.items()

@@ -12,7 +12,7 @@ from ...system.backoff import Backoff
 from ..base.part import PartContext
 
 ANSWER_S = 60.0
-"""How long a message may take, including those that are sent before it."""
+"""How long a message may take, including the wait for earlier messages."""
 BACKOFF = Backoff(first_s=(10.0,), longest_s=3_600.0)
 
 

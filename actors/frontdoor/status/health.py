@@ -64,8 +64,8 @@ class Health(Part):
 
     @handles(DescribeHealth)
     def describe(self, request: DescribeHealth) -> Promise[HealthView]:
-        """The problems of the cluster, and the sentence that sums them up. Those of other clusters on the same server
-        are summed up in one sentence for each."""
+        """The problems of the cluster, and the sentence that sums them up. Each other cluster on the same server gets
+        one sentence for its problems."""
         if not request.by.reads_all:
             return self._services_of(request.by.stacks or ()).then(
                 lambda own: self._gather().then(lambda findings: _health_of_own(findings, own, self._door.id))
@@ -95,7 +95,7 @@ class Health(Part):
         return self._gather().then(gathered)
 
     def _services_of(self, stacks: tuple[str, ...]) -> Promise[list[ServiceSummary]]:
-        """List the services of those of these stacks that exist."""
+        """List the services of these stacks. Stacks that do not exist are skipped."""
         promise = self._door.context.promise()
         services: list[ServiceSummary] = []
 
@@ -145,8 +145,8 @@ class Health(Part):
         return with_dns.then(lambda findings: self._domains.problems().then(partial(_with_more, findings)))
 
     def _ask_others(self) -> Promise[dict[str, HealthView]]:
-        """Ask the other clusters for their health, by ID. Those that answer late are omitted, because they may just be
-        starting."""
+        """Ask the other clusters for their health, by ID. Clusters that answer late are omitted, because they may just
+        be starting."""
         if not self._door.context.is_alive(ORCHESTRATOR):
             return kept({})
         me = self._door.context.name

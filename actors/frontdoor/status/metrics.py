@@ -20,8 +20,8 @@ class Metrics(Part):
         super().__init__(shared)
         self._engines, self._cluster = engines, cluster
         self._exits: dict[str, list[int]] = {}
-        """For each service, how many of its replicas have ended by themselves: successfully, and otherwise. Those that
-        have ended with their engine or machine do not count."""
+        """For each service, how many of its replicas have ended by themselves: successfully, and otherwise. Replicas
+        that have ended with their engine or machine do not count."""
 
     def happened(self, event: StateEvent) -> None:
         """An event for the event log."""

@@ -120,8 +120,8 @@ class Notifications(Part):
         self._clean(new).on_settled(cleaned)
 
     def _clean(self, problems: dict[str, ProblemView]) -> Promise[tuple[ToldProblem, ...]]:
-        """The problems without secrets. Those of clusters whose secrets are not known now are omitted, and follow
-        later."""
+        """Remove secrets from the problems. If a cluster's secrets are not known now, its problems are omitted, and
+        follow later."""
         if not problems:
             return kept(())
         services: dict[str, list[str]] = {}
@@ -165,7 +165,8 @@ class Notifications(Part):
                 self._deliveries.attempt(receiver, first, partial(self._delivered, receiver, first))
 
     def _turn(self) -> int:
-        """0 on the leader's host. Those of the other voters follow in order."""
+        """This host's place in the order of delivering: 0 on the leader's host, followed by the hosts of the other
+        voters."""
         others = [voter for voter in self._voters() if voter != self._claims.leader]
         here = [place for place, voter in enumerate(others) if self._directory.is_here(voter)]
         return 0 if self._leads() else 1 + min(here, default=len(others))

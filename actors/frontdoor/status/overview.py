@@ -28,7 +28,7 @@ Answer = dict[str, Any]
 
 
 class Overview(Part):
-    """Asks the nodes for their state. Those whose storage failed are shown with the reason."""
+    """Asks the nodes for their state. A node whose storage has failed is shown with the reason."""
 
     def __init__(
         self, shared: PartContext, links: LinkTable, replicas: ReplicaDetails, storage: StorageFailures
@@ -52,7 +52,7 @@ class Overview(Part):
         me = self._door.context.name
 
         def message(ref: int, node: str) -> DescribeNode:
-            # The leader's confirmed services are preferred. Without a leader, those of any node are better than none.
+            # The leader's confirmed services are preferred. Without a leader, any node's are better than none.
             is_asked = leader is None or node == leader
             return DescribeNode(
                 ref=ref,
@@ -80,12 +80,16 @@ class Overview(Part):
                 self._failures.pop(name, None)
                 if known is not None and "availability" not in stats:  # Workers do not know their own.
                     stats["availability"] = known["away"].get(name, "active")
+            status, votes = None, None
+            if known is not None:
+                status = "down" if name in known["down"] else "ready"
+                votes = name in known["voters"]
             shown: NodeView = {
                 "id": name,
                 "address": spec.address,
                 "accessible": answer is not None,
-                "status": None if known is None else "down" if name in known["down"] else "ready",
-                "votes": None if known is None else name in known["voters"],
+                "status": status,
+                "votes": votes,
                 "stats": stats,
             }
             if known is not None and name in known.get("unwell", ()):  # Older hosts do not say it.
@@ -119,7 +123,7 @@ class Overview(Part):
 
     @staticmethod
     def _furthest(answers: Answers) -> Answer | None:
-        """The answer that describes the whole cluster: that of the leader or, without one, of the most up-to-date
+        """The answer that describes the whole cluster. It comes from the leader, or else from the most up-to-date
         node."""
         told = [answer.value for answer in answers.values() if "voters" in answer.value]
         return max(told, key=lambda value: int(value["applied_index"]), default=None)
@@ -180,7 +184,7 @@ class Overview(Part):
         return self._with_facts(node, said).then(checked)
 
     def _networks(self, node: str) -> Answer:
-        """The networks of stacks that span hosts, as far as they exist on that of the node."""
+        """The networks that span hosts, and exist on this node's host."""
         table, spec = self._directory.hosts, self._directory.nodes.get(node)
         share = None if spec is None else table.hosts.networks.share_of(table.host_of(spec))
         return {"networks": list(share.networks)} if share is not None and share.networks else {}

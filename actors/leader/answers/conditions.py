@@ -41,8 +41,11 @@ def add_health(facts: HostHealth, loop: ControlLoop | None, nodes: Sequence[Node
     leader, monitor = loop.term.leader, loop.controllers.nodes
     outage = next((found.reason for node in nodes if (found := monitor.outages.find(node.name))), "")
     conditions = () if nodes[0].engine else leader.host_conditions.get(nodes[0].host_id, ())
-    if any(one.part == "peers" for one in conditions):
+    if any(condition.part == "peers" for condition in conditions):
         steady = {leader.host_address(node.host_id) for node in monitor.steady_nodes()}
-        conditions = tuple([one for one in conditions if one.part != "peers" or one.subject in steady])
+        conditions = tuple(
+            [condition for condition in conditions if condition.part != "peers" or condition.subject in steady]
+        )
     if parts := describe_conditions(conditions, outage):
-        facts["health"], facts["conditions"] = "broken" if outage or health == "broken" else "degraded", parts
+        facts["health"] = "broken" if outage or health == "broken" else "degraded"
+        facts["conditions"] = parts

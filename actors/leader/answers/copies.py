@@ -29,7 +29,9 @@ def _assess(loop: ControlLoop, pool: Pool) -> PoolCondition:
 
 def pool_views(state: ClusterState, loop: ControlLoop | None) -> dict[str, PoolView]:
     """Describe the pools that have volumes, or should have, by stack."""
-    conditions = [one for one in pool_conditions(state, loop) if one.pool.volumes or one.pool.wanted]
+    conditions = [
+        condition for condition in pool_conditions(state, loop) if condition.pool.volumes or condition.pool.wanted
+    ]
     return {condition.pool.stack: _pool_view(condition) for condition in conditions}
 
 
@@ -67,7 +69,7 @@ def list_drained_copies(state: ClusterState, loop: ControlLoop | None, node: str
     """List the services with copies on a drained node, each with why it stays there. Empty if it is handed over."""
     nodes = state.node_table()
     engine = nodes.engine_of(nodes.known(node).number)
-    at_node = [one.facts for one in pool_conditions(state, loop) if one.pool.source == engine]
+    at_node = [condition.facts for condition in pool_conditions(state, loop) if condition.pool.source == engine]
     drained = [facts for facts in at_node if facts.survey.is_drained]
     return {service: why_drain_waits(facts) for facts in drained for service in facts.pool.services}
 

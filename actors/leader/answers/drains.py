@@ -54,7 +54,9 @@ def _gather_facts(source: Source, node: NodeRecord) -> DrainProgress:
         "displaced": list(_list_displaced(source, node)),
         "stays": stays,
         "members": _list_members(source, node, stays),
-        "failed_moves": [(one.named_volumes[0], one.problem) for one in moves if one.problem and one.source == engine],
+        "failed_moves": [
+            (move.named_volumes[0], move.problem) for move in moves if move.problem and move.source == engine
+        ],
         "neighbours": list(islice(neighbours, MAX_NEIGHBOURS)),
         "copied": list_drained_copies(state, source.loop, node.name),
         "taken_over": explain_taken_over(state, stays),
@@ -62,7 +64,7 @@ def _gather_facts(source: Source, node: NodeRecord) -> DrainProgress:
 
 
 def explain_taken_over(state: ClusterState, services: Iterable[str]) -> dict[str, str]:
-    """Say why these services stay with Docker's networks or ports, for those that do."""
+    """For each of these services that stays with Docker's networks or ports, say why."""
     return {name: why for name in services if (why := why_stays(state.service_table().known(name).spec))}
 
 

@@ -84,8 +84,9 @@ def _predict_loss(
         needs = needs_of(record.spec)
         held = partial(state.held_by_node, record.name)
         most = places_left(state.volume_table(), record.located, room.fits(needs), held)
-        for node in table.present() if record.name in images.by_service else ():
-            most[node.number] *= images.can_get_image(record.name, node.name, lost)
+        if record.name in images.by_service:
+            for node in table.present():
+                most[node.number] *= images.can_get_image(record.name, node.name, lost)
         continues = bool(most.any()) and not record.spec.is_global
         if continues:
             room.take_first(needs, 1, most)
@@ -144,8 +145,9 @@ def _group_volumes_by_engine(state: ClusterState) -> dict[str, dict[str, list[st
     for name, users in state.volumes.users(sorted(volumes.places)).items():
         database = state.database_table().with_volume(name)
         is_copied = database is not None and database.group.founder is None
-        for engine in volumes.engines_with(name) if users and not is_copied else ():
-            found.setdefault(engine, {})[name] = users
+        if users and not is_copied:
+            for engine in volumes.engines_with(name):
+                found.setdefault(engine, {})[name] = users
     return found
 
 

@@ -20,7 +20,7 @@ from .kinds import QuestionKind, Source
 
 
 def _describe_removal(source: Source, question: Question) -> list[RemovalFacts]:
-    """Describe what is left of the services with these `names`, or of those of the stack with this `name`. A removed
+    """Describe what is left of the services with these `names`, or of the stack with this `name`. A removed
     service exists until its last task has ended, so several can have the same name."""
     table = source.state.service_table()
     numbers: dict[tuple[str, str], list[int]] = {}

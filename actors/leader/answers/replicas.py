@@ -1,4 +1,4 @@
-"""The leader's list of replicas: every one that should run, whether or not it has a task, and those that have finished.
+"""The leader's list of replicas: all that should run, with or without a task, and all that have finished.
 
 This decides their states, as far as the log knows them. `problems/replica_status.py` adds what engines know, and
 puts the result into words.
@@ -172,7 +172,8 @@ class _ServiceReplicas:
 
     @cached_property
     def _delayed_slots(self) -> set[int]:
-        """Those that wait for their restart. If it is overdue, they wait for something else, such as a host."""
+        """The slots that wait for their restart. If a restart is overdue, its slot waits for something else, such as a
+        host."""
         delayed = restarts.waiting(self._state.restarts(self._record.name), self._source.now_ms - SHORTEST_MS)
         return set(delayed[:, restarts.SLOT].tolist())
 

@@ -168,7 +168,8 @@ def _add_evidence(facts: RolloutFacts, source: Source, record: ServiceRecord, lo
 def _list_versions(source: Source, record: ServiceRecord, changed_to: int, *, is_current_new: bool) -> Versions:
     """List the versions that run. After a rollback, the new one has a higher number than the current one."""
     running = source.state.desired_tasks(record.name).on(source.state.node_table().ready).running()
-    versions, current = sorted(running.version_numbers()), record.version if record.spec.is_cron else record.template
+    versions = sorted(running.version_numbers())
+    current = record.version if record.spec.is_cron else record.template
     new = [current] if is_current_new else [version for version in versions if current < changed_to <= version]
     named = (current, *versions) if record.stack else ()
     numbers = [(version, source.state.release_of(record.name, version)) for version in named]
@@ -189,7 +190,8 @@ def _time_to_completion_ms(source: Source, record: ServiceRecord) -> float:
 
 
 def _describe_delays(view: ServiceDetail, record: ServiceRecord, source: Source) -> Delays:
-    reason, waiting = view.get("reason", ""), view["update"]["waiting"] if record.update else ""
+    reason = view.get("reason", "")
+    waiting = view["update"]["waiting"] if record.update else ""
     own = source.state.delay_of(record.name, source.now_ms) if reason and not record.is_stopped else None
     of_update = delay_of_update(record, source) if waiting else None
     if isinstance(own, SlowStart) and not record.spec.standbys:
@@ -293,7 +295,7 @@ def _has_health_check(spec: ServiceSpec) -> bool:
 
 
 def _list_updates(source: Source) -> list[Release]:
-    """List the updates whose answers to clients can be compared with those of a version that was running."""
+    """List the updates whose answers to clients can be compared with the answers of the version that ran before."""
     return [
         {
             "service": service.name,

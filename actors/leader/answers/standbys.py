@@ -52,7 +52,9 @@ def _database_view(database: Condition) -> StandbysView:
 
 def show_standbys(services: list[dict[str, Any]], state: ClusterState, loop: ControlLoop) -> None:
     """Add standbys to the services in the stats of a cluster."""
-    for view in services if loop.controllers.standbys.watches else ():
+    if not loop.controllers.standbys.watches:
+        return
+    for view in services:
         if (standbys := standbys_view(state, loop, view["name"])) is not None:
             view["standbys"] = standbys
 
@@ -97,7 +99,9 @@ def drained_members(state: ClusterState, loop: ControlLoop | None, node: str) ->
     drained = [record.name for record in table.among(table.draining)]
     found: list[DrainedMember] = []
     for name, database in database_conditions(state, loop).items():
-        for member in database.on([node]) if name in staying else ():
+        if name not in staying:
+            continue
+        for member in database.on([node]):
             waiting = why_drain_waits(database, node, drained)
             if not waiting and next_to_move(state, state.database_table()[name]) == member.slot - 1:
                 waiting = f"the standby of {name} is moving to another host"

@@ -52,7 +52,9 @@ class Copies(Controller):
         node, founder = self.leader.state.node(report.node), self.leader.founder
         if node is None or not self.term.is_caught_up:
             return
-        statuses = [replace(one, lost=tuple(["" if id == founder else id for id in one.lost])) for one in report.pools]
+        statuses = [
+            replace(status, lost=tuple(["" if id == founder else id for id in status.lost])) for status in report.pools
+        ]
         self._heard[node.host_id] = self._now_ms(), tuple(statuses)
         if any(_decide(self.collect_facts(pool)) for pool in self._list_pools()):
             self.leader.look_again()
@@ -60,7 +62,10 @@ class Copies(Controller):
     def last_status(self, pool: Pool, engine: str, max_age_ms: float = float("inf")) -> PoolStatus | None:
         """Return what an engine has last reported in this term, with the age that its copy has now."""
         heard_ms, statuses = self._heard.get(engine, (0, ()))
-        status, passed_ms = next((one for one in statuses if one.stack == pool.stack), None), self._now_ms() - heard_ms
+        status, passed_ms = (
+            next((status for status in statuses if status.stack == pool.stack), None),
+            self._now_ms() - heard_ms,
+        )
         return None if status is None or passed_ms > max_age_ms else replace(status, age_ms=status.age_ms + passed_ms)
 
     def collect_facts(self, pool: Pool) -> PoolFacts:
@@ -74,8 +79,12 @@ class Copies(Controller):
         return PoolFacts(
             pool=pool,
             survey=self._surveys[pool.stack],
-            statuses={engine: one for engine in pool.engines if (one := self.last_status(pool, engine, RECENT_MS))},
-            useless_ms={one: now_ms - self._useful_ms.get((pool.stack, one), now_ms) for one in pool.target_engines},
+            statuses={
+                engine: status for engine in pool.engines if (status := self.last_status(pool, engine, RECENT_MS))
+            },
+            useless_ms={
+                target: now_ms - self._useful_ms.get((pool.stack, target), now_ms) for target in pool.target_engines
+            },
             keeps_majority=2 * sum(map(self._can_vote, others)) > len(voters),
             wall_ms=self.term.wall_ms(),
             unprotected_ms=now_ms - self._protected_ms.get(pool.stack, now_ms),
@@ -128,7 +137,7 @@ class Copies(Controller):
         """Describe a round of a move. It has ended once the target has a snapshot that was taken after it began."""
         facts = self.collect_facts(pool)
         ends = [status for engine, status in facts.statuses.items() if engine in (move.source, move.target)]
-        problem = next((one.problem for one in ends if one.problem and one.revision == pool.revision), "")
+        problem = next((end.problem for end in ends if end.problem and end.revision == pool.revision), "")
         if move.target not in facts.survey.hosts:
             problem = f"{move.node} cannot hold copies; choose a host that is not a worker, and has a local engine"
         elif move.phase == "finishing" and any(move.target in status.lost for status in ends):

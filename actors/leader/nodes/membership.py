@@ -1,4 +1,4 @@
-"""Determines which nodes should vote: a small number of voters, and replacements for those that are lost."""
+"""Determines which nodes should vote: a small number of voters, and replacements for lost voters."""
 
 from __future__ import annotations
 
@@ -126,7 +126,7 @@ def _replace(membership: Membership, successors: dict[str, str], ref: int) -> Ch
 
 
 def _newcomer(membership: Membership, nodes: Sequence[NodeRecord], ids: Mapping[str, str]) -> str | None:
-    """The ID of the node that joined first, among those that respond and are not members."""
+    """The ID of the node that joined first, among the responding nodes that are not members."""
     members = membership.names.members
     for record in nodes:
         if record.status == "ready" and record.name not in members and record.name in ids:

@@ -91,7 +91,8 @@ class NodeMonitor(Controller):
             node = table.records[number]
             if change := decide_status(self._facts_of(node, now_ns, answers[number], has_majority)):
                 status, reason, health = change
-                new, term = health if status == node.status else status, self.term.number
+                new = health if status == node.status else status
+                term = self.term.number
                 self.term.explain(f"mark {node.name} as {new}", reason, name=node.name)
                 changes.append(commands.SetNodeStatus(name=node.name, status=status, term=term, health=health))
         return changes
@@ -110,7 +111,7 @@ class NodeMonitor(Controller):
         return {node.number: self._answers(node, now_ns) for node in nodes}
 
     def _answers(self, node: NodeRecord, now_ns: int) -> bool:
-        """Whether a troubled node counts as answering. Those that `changed_nodes` names are more exact."""
+        """Whether a troubled node counts as answering. For the nodes that it lists, `changed_nodes` is more exact."""
         silence_ms = self._liveness.silence_ms(now_ns, node.number)
         return silence_ms < SILENT_AFTER_MS and (node.status == "ready" or self.outages.is_known(node.name))
 

@@ -87,7 +87,7 @@ class EngineOutages:
         outage.silent_since_ns = {task: outage.silent_since_ns.get(task, now_ns) for task in silent}
 
     def silent_ms(self, node: str, now_ns: int) -> dict[int, int]:
-        """Return for how long the tasks of a node have not answered, without those that do."""
+        """Return for how long each silent task of a node has not answered."""
         outage = self._outages.get(node)
         since_ns = {} if outage is None else outage.silent_since_ns
         return {task: (now_ns - at_ns) // NS_PER_MS for task, at_ns in since_ns.items()}

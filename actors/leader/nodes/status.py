@@ -6,8 +6,8 @@ the first limit has passed. Replicas with a longer limit are lost from then on, 
 As long as the replicas of a host show signs of life, only its server is missing, and the time counts from the last
 sign.
 
-A node that cannot change its replicas is broken. Those that still answer stay. Once none has answered for the grace
-period, the node is down as well.
+A node that cannot change its replicas is broken. The replicas that still answer stay. Once none has answered for the
+grace period, the node is down as well.
 """
 
 from __future__ import annotations

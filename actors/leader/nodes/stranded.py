@@ -16,7 +16,7 @@ from .monitor import NodeMonitor
 
 
 class StrandedReplicas(Controller):
-    """Retires those that have not started, and those that have not answered for their service's grace period, if
+    """Retires stranded replicas that have not started, or have not answered for their service's grace period, if
     another host has room. An ordinary plan then fills their slots. If no replica of a host answers, its node is down
     instead (`status.py`)."""
 
@@ -50,7 +50,8 @@ class StrandedReplicas(Controller):
         return None
 
     def _count_places(self, record: ServiceRecord) -> int:
-        """Count how many more replicas other hosts can take. Those with data, and global ones, belong to their host."""
+        """Count how many more replicas other hosts can take. Replicas with data, and replicas of global services,
+        cannot move."""
         state = self.leader.state
         if record.spec.is_global or state.service_table().all[record.number].is_bound_to_data:
             return 0

@@ -25,7 +25,7 @@ NEEDED_NS = 10 * NS_PER_S
 
 
 class ImagePreparation:
-    """The images that nodes are preparing, and those that they have."""
+    """The images that nodes are preparing, or already have."""
 
     def __init__(self) -> None:
         self._asked: dict[str, dict[tuple[str, int], int]] = {}
@@ -139,7 +139,7 @@ class ImagePreparation:
         return told.problem if told is not None and told.attempt == template.attempt else ""
 
     def _note_problem(self, state: ClusterState, node: str, template: Template, service: str) -> None:
-        """Fail the update of a service if a node cannot get its image, or that of one of its steps."""
+        """Fail the update of a service if a node cannot get the image of the service or of one of its steps."""
         problem, record = self._find_problem(node, template), state.service(service)
         if not problem or record is None or record.update is None:
             return

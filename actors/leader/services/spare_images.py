@@ -1,5 +1,5 @@
-"""Keeps images on two hosts, so that a failover needs no registry: all that no registry has, and those of the services
-that can move.
+"""Keeps images on two hosts, so that a failover needs no registry: every image that no registry has, and the images of
+services that can move.
 
 A spare node gets the template of the service with its assignments, as if a replica were about to start there. Its
 engine then gets the image, and reports whether it has it. The next leader determines all of this again.
@@ -34,8 +34,10 @@ _REPEATS = Backoff(first_s=(1.0,), longest_s=300.0)
 
 
 class _Image(msgspec.Struct):
-    """`template` is that of the first service with the image. By number: the nodes that are `assigned` replicas with
-    it, those that have `started` one, and those with any replica of these services, where an update will need it."""
+    """An image, and the numbers of the nodes that need it.
+
+    `template` belongs to the first service with the image. The nodes are either `assigned` replicas with it, have
+    `started` one, or have any replica of these services, so that an update will need the image there."""
 
     template: Template
     assigned: set[int] = set()
@@ -52,8 +54,8 @@ class SpareImages(Controller):
         super().__init__(term)
         self._monitor = monitor
         self.kept: tuple[str, ...] = ()
-        """The images that no engine removes: the local ones, also of earlier versions, and those of services that wait
-        for their next run."""
+        """The images that no engine removes: local images, including earlier versions, and the images of services that
+        wait for their next run."""
         self._local: tuple[str, ...] = ()
         """The images without a registry. Any copy may be the last one."""
         self._templates: dict[str, list[Template]] = {}

@@ -42,7 +42,7 @@ class _Move(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Spreader(Controller):
-    """The moves of one term. Times are those of the cluster clock."""
+    """The moves of one term. Times are on the cluster clock."""
 
     def __init__(self, term: Term, silent_nodes: Callable[[], Collection[str]]) -> None:
         super().__init__(term)

@@ -125,7 +125,9 @@ class UpdateRoom(Controller):
         state, room, nodes = self.leader.state, self._rooms[record.name], self._list_nodes()
         table, policy = state.node_table(), state.active_update(record.name)
         assert policy is not None
-        reports = {node: one for node, one in self._reports.items() if one.round >= room.round and node in nodes}
+        reports = {
+            node: report for node, report in self._reports.items() if report.round >= room.round and node in nodes
+        }
         old = state.desired_tasks(record.name).not_of_version(record.template)
         homes, waited_ns = table.names(old.node_numbers()), now_ns - room.began_ns
         missing = [node for node in nodes if node not in reports and (node in homes or waited_ns < AGAIN_NS)]

@@ -18,19 +18,22 @@ from ...state.volumes.backed_up import BackedUp
 def find_gaps(state: ClusterState, backed_up: tuple[BackedUp, ...]) -> Iterator[ProblemView]:
     """Find the gaps of all volumes. An empty backup is only reported if nothing else explains it."""
     records, reported = state.volumes.backups(), set[str]()
-    for one in backed_up:
-        record = records.get(one.volume)
-        anonymous = [path for path in state.volumes.anonymous_paths(one.volume) if _may_have_files(path, record)]
-        gaps = [*_find_hidden_data(one.volume, anonymous), *_find_misplaced_databases(state, one.volume, anonymous)]
+    for backup in backed_up:
+        record = records.get(backup.volume)
+        anonymous = [path for path in state.volumes.anonymous_paths(backup.volume) if _may_have_files(path, record)]
+        gaps = [
+            *_find_hidden_data(backup.volume, anonymous),
+            *_find_misplaced_databases(state, backup.volume, anonymous),
+        ]
         yield from gaps
-        reported.update(state.volumes.services_with(one.volume))
+        reported.update(state.volumes.services_with(backup.volume))
         newest = None if record is None else record.newest
-        if newest is None or gaps or not state.volumes.is_in_use(one.volume):
+        if newest is None or gaps or not state.volumes.is_in_use(backup.volume):
             continue
         if newest.is_unsaved:
-            yield problem("backup-unsaved", service=one.service, volume=one.volume)
+            yield problem("backup-unsaved", service=backup.service, volume=backup.volume)
         elif newest.history == EMPTY:
-            yield problem("backup-empty", service=one.service, volume=one.volume)
+            yield problem("backup-empty", service=backup.service, volume=backup.volume)
     yield from _find_forgotten_databases(state, backed_up, reported)
 
 

@@ -21,7 +21,7 @@ from .backups import waiting_for
 from .restore_choice import choose_backup, has_missed_two
 
 SHOWN_MS = 24 * 3_600_000
-"""How long the status says that data is that of a backup, or that a restore has failed."""
+"""How long the status says that data was restored from a backup, or that a restore has failed."""
 
 
 def backups_view(
@@ -29,22 +29,28 @@ def backups_view(
 ) -> VolumeBackups | None:
     """The backups of a volume, the newest first. None if it has neither backups nor settings. Only a leader knows the
     time of day, and which jobs are stuck."""
-    one = _collect_settings(state).get(volume)
-    if one is None:
+    backup = _collect_settings(state).get(volume)
+    if backup is None:
         return None
     records = state.volumes.backups()
     record = records.get(volume) or BackupRecord(volume=volume, handled_ms=0)
-    job, key = record.job, state.volumes.backup_key() if one.settings.is_sftp else None
+    job = record.job
+    key = state.volumes.backup_key() if backup.settings.is_sftp else None
     is_due = (record.must_list or (volume not in records and state.node_table().has_real)) and not record.problem
+    under_way = ""
+    if job:
+        under_way = job.kind
+    elif is_due and backup.service:
+        under_way = "list"
     view: VolumeBackups = {
         "name": volume,
-        "service": one.service,
-        "to": hidden_text(one.settings.to),
-        "under_way": job.kind if job else "list" if is_due and one.service else "",
+        "service": backup.service,
+        "to": hidden_text(backup.settings.to),
+        "under_way": under_way,
         "problem": with_login_hint(record.problem, key),
         "restore_problem": with_login_hint(record.restore_problem, key),
-        "next_backup": None if state.is_trial() else _next(one, record),
-        "results": _snapshots(record, one.settings.time_zone, wall_ms),
+        "next_backup": None if state.is_trial() else _next(backup, record),
+        "results": _snapshots(record, backup.settings.time_zone, wall_ms),
     }
     held = state.list_kept_snapshots(volume)
     releases = {snapshot.id: snapshot.release for snapshot in record.snapshots or ()}
@@ -54,7 +60,7 @@ def backups_view(
     if restored := (job and job.snapshot) or (record.restored and record.restored.id):
         view["restored_from"] = restored
     last_ms = record.newest.time_ms if record.newest else 0
-    choice = choose_backup(record, one.settings, wall_ms or last_ms)
+    choice = choose_backup(record, backup.settings, wall_ms or last_ms)
     if choice.backup is not None:
         view["to_restore"] = choice.backup.id
     if choice.other is not None:
@@ -67,7 +73,7 @@ def backups_view(
         view["authorized_key"] = key.authorized_line
     if record.unlisted:
         view["unlisted"] = record.unlisted
-    if cleanup_problem := _find_cleanup_problem(one, record):
+    if cleanup_problem := _find_cleanup_problem(backup, record):
         view["cleanup_problem"] = cleanup_problem
     return view
 
@@ -79,7 +85,7 @@ def _collect_settings(state: ClusterState) -> dict[str, BackedUp]:
         for name, record in state.volumes.backups().items()
         if record.snapshots
     }
-    return former | {one.volume: one for one in state.volumes.backed_up()}
+    return former | {backup.volume: backup for backup in state.volumes.backed_up()}
 
 
 def _find_cleanup_problem(one: BackedUp, record: BackupRecord) -> str:
@@ -92,56 +98,56 @@ def add_backup_summaries(
     """Complete the views of those volumes that have backups, or settings for them."""
     records, settings = state.volumes.backups(), _collect_settings(state)
     for view in views:
-        one = settings.get(view["name"])
-        if one is None:
+        backup = settings.get(view["name"])
+        if backup is None:
             continue
-        record = records.get(one.volume) or BackupRecord(volume=one.volume, handled_ms=wall_ms)
+        record = records.get(backup.volume) or BackupRecord(volume=backup.volume, handled_ms=wall_ms)
         newest, passed_ms = record.newest, record.passed_ms
         summary: BackupSummary = {
             "count": len(record.snapshots or ()) + record.unlisted,
             "age_s": None if newest is None else max(0, wall_ms - newest.time_ms) // 1_000,
-            "is_overdue": _is_overdue(one, record, wall_ms),
+            "is_overdue": _is_overdue(backup, record, wall_ms),
             "checked_age_s": max(0, wall_ms - passed_ms) // 1_000 if passed_ms else None,
             "under_way": record.job.kind if record.job else "",
-            "problem": stuck.get(one.volume) or record.problem,
+            "problem": stuck.get(backup.volume) or record.problem,
             "check_problem": record.check_problem,
             "restore_problem": record.restore_problem,
-            "to": hidden_text(one.settings.to),
-            "last_backup": None if newest is None else shown(newest.time_ms, one.settings.time_zone),
-            "next_backup": None if state.is_trial() else _next(one, record),
+            "to": hidden_text(backup.settings.to),
+            "last_backup": None if newest is None else shown(newest.time_ms, backup.settings.time_zone),
+            "next_backup": None if state.is_trial() else _next(backup, record),
             "lacks": [] if newest is None else list(newest.lacks),
-            "cleanup_problem": _find_cleanup_problem(one, record),
+            "cleanup_problem": _find_cleanup_problem(backup, record),
         }
         if newest is not None and newest.history == EMPTY:
             summary["is_empty"] = True
         if newest is not None and newest.is_unsaved:
             summary["is_unsaved"] = True
-        if one.service:
+        if backup.service:
             view["backups"] = summary
         else:
             view["former_backups"] = summary
 
 
 def _snapshots(record: BackupRecord, zone: str, wall_ms: int | None) -> list[VolumeSnapshot]:
-    last = {one.history: one for one in record.snapshots or () if not one.is_replaced}
+    last = {snapshot.history: snapshot for snapshot in record.snapshots or () if not snapshot.is_replaced}
     views = []
-    for one in reversed(record.snapshots or ()):
+    for snapshot in reversed(record.snapshots or ()):
         view: VolumeSnapshot = {
-            "id": one.id,
-            "time": shown(one.time_ms, zone),
-            "node": one.node,
-            "size_mib": one.size_mib,
-            "is_replaced": one.is_replaced,
+            "id": snapshot.id,
+            "time": shown(snapshot.time_ms, zone),
+            "node": snapshot.node,
+            "size_mib": snapshot.size_mib,
+            "is_replaced": snapshot.is_replaced,
         }
         if wall_ms is not None:
-            view["age_s"] = max(0, wall_ms - one.time_ms) // 1_000
-        if one.history == EMPTY:
+            view["age_s"] = max(0, wall_ms - snapshot.time_ms) // 1_000
+        if snapshot.history == EMPTY:
             view["is_empty"] = True
-        if last.get(one.history) == one != record.newest:
+        if last.get(snapshot.history) == snapshot != record.newest:
             view["ends_history"] = True
-        if one.lacks:
-            view["lacks"] = list(one.lacks)
-        if one.is_unsaved:
+        if snapshot.lacks:
+            view["lacks"] = list(snapshot.lacks)
+        if snapshot.is_unsaved:
             view["is_unsaved"] = True
         views.append(view)
     return views
@@ -159,12 +165,12 @@ def list_first_backups(state: ClusterState, wall_ms: int) -> dict[str, float]:
     if state.is_trial():
         return {}
     records, first = state.volumes.backups(), {}
-    for one in state.volumes.backed_up():
-        record = records.get(one.volume)
-        if record is None or record.newest is not None or not (one.settings.schedule and record.handled_ms):
+    for backup in state.volumes.backed_up():
+        record = records.get(backup.volume)
+        if record is None or record.newest is not None or not (backup.settings.schedule and record.handled_ms):
             continue
-        if (due_ms := due_after(one.settings, record.handled_ms)) is not None:
-            first[one.volume] = max(0, due_ms - wall_ms) / 1_000
+        if (due_ms := due_after(backup.settings, record.handled_ms)) is not None:
+            first[backup.volume] = max(0, due_ms - wall_ms) / 1_000
     return first
 
 
@@ -173,47 +179,47 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
     records, backed_up = state.volumes.backups(), state.volumes.backed_up()
     if backed_up:
         yield from find_gaps(state, backed_up)
-    for one in backed_up:
-        record = records.get(one.volume)
+    for backup in backed_up:
+        record = records.get(backup.volume)
         if record is None:
             continue
-        if cleanup_problem := _find_cleanup_problem(one, record):
+        if cleanup_problem := _find_cleanup_problem(backup, record):
             reason = sentence(cleanup_problem)
-            yield problem("backup-cleanup-failed", service=one.service, volume=one.volume, reason=reason)
+            yield problem("backup-cleanup-failed", service=backup.service, volume=backup.volume, reason=reason)
         is_restoring = record.job is not None and record.job.kind == "restore"
-        if one.volume in stuck:
+        if backup.volume in stuck:
             kind = "restore-stuck" if is_restoring else "backup-stuck"
-            yield problem(kind, service=one.service, volume=one.volume, reason=sentence(stuck[one.volume]))
+            yield problem(kind, service=backup.service, volume=backup.volume, reason=sentence(stuck[backup.volume]))
         elif record.job is not None and is_restoring:
-            yield problem("volume-restoring", service=one.service, volume=one.volume, node=record.job.node)
+            yield problem("volume-restoring", service=backup.service, volume=backup.volume, node=record.job.node)
         newest = record.newest
         last_ms = newest.time_ms if newest else record.handled_ms
         age = f"{span((wall_ms - last_ms) / 1_000)} old" if newest else "missing"
-        has_data = one.volume not in state.volume_table().without_data  # Otherwise, its service has the problem.
+        has_data = backup.volume not in state.volume_table().without_data  # Otherwise, its service has the problem.
         if has_data and record.problem:
             still = f" The newest one is {age}." if newest else " There is none yet."
             reason = with_login_hint(sentence(record.problem) + still, state.volumes.backup_key())
-            yield problem("backup-failed", service=one.service, volume=one.volume, reason=reason)
-        elif has_data and not (state.is_trial() or record.awaits_restore) and _is_overdue(one, record, wall_ms):
-            where = state.volume_table().where(one.volume)
-            yield problem("backup-old", service=one.service, volume=one.volume, age=age, where=where)
+            yield problem("backup-failed", service=backup.service, volume=backup.volume, reason=reason)
+        elif has_data and not (state.is_trial() or record.awaits_restore) and _is_overdue(backup, record, wall_ms):
+            where = state.volume_table().where(backup.volume)
+            yield problem("backup-old", service=backup.service, volume=backup.volume, age=age, where=where)
         if record.restore_problem and wall_ms - (record.restore_failed_ms or record.ended_ms) < SHOWN_MS:
             reason = sentence(record.restore_problem)
-            yield problem("restore-failed", service=one.service, volume=one.volume, reason=reason)
+            yield problem("restore-failed", service=backup.service, volume=backup.volume, reason=reason)
         elif record.restored is not None and record.restored.time_ms and wall_ms - record.restored_ms < SHOWN_MS:
             yield problem(
                 "volume-restored",
-                service=one.service,
-                volume=one.volume,
+                service=backup.service,
+                volume=backup.volume,
                 age=span((record.restored_ms - record.restored.time_ms) / 1_000),
-                time=shown(record.restored.time_ms, one.settings.time_zone),
+                time=shown(record.restored.time_ms, backup.settings.time_zone),
             )
         if record.repeated_jobs and wall_ms - record.restored_ms < NOTIFIED_S * 1_000:
             jobs = some(record.repeated_jobs, "job")
-            yield problem("jobs-repeated", jobs=jobs, volume=one.volume, time_ms=record.restored_ms)
+            yield problem("jobs-repeated", jobs=jobs, volume=backup.volume, time_ms=record.restored_ms)
         if record.check_problem:
             reason = sentence(record.check_problem)
-            yield problem("backup-broken", service=one.service, volume=one.volume, reason=reason)
+            yield problem("backup-broken", service=backup.service, volume=backup.volume, reason=reason)
 
 
 def _is_overdue(one: BackedUp, record: BackupRecord, wall_ms: int) -> bool:

@@ -36,9 +36,9 @@ from .restore_choice import choose_backup
 AGAIN_MS = 3_600_000
 """The delay after which a failed backup is repeated, even if none is scheduled."""
 LIST_AGAIN_MS = 60_000
-"""The same if it is not known which backups there are."""
+"""How soon a repository is asked again while it is not known which backups it has."""
 WAITING_LIST_AGAIN_MS = 10_000
-"""The same if replicas wait for the answer."""
+"""How soon a repository is asked again while replicas wait for its answer."""
 RESTORE_AGAIN_MS = 600_000
 """The delay after which a volume that could not be restored after a loss is tried again."""
 CHECK_MS = 7 * 24 * 3_600_000
@@ -88,8 +88,10 @@ class VolumeBackups(Controller):
     def stuck_jobs(self) -> dict[str, str]:
         """Say what keeps jobs from ending, by volume."""
         jobs = {name: record.job.id for name, record in self.leader.state.volumes.backups().items() if record.job}
-        reported = [one for name, one in self._stuck.items() if jobs.get(name) == one.id and not one.has_ended]
-        return {one.volume: one.problem for one in reported if one.problem}
+        reported = [
+            status for name, status in self._stuck.items() if jobs.get(name) == status.id and not status.has_ended
+        ]
+        return {status.volume: status.problem for status in reported if status.problem}
 
     def jobs_for(self, node: str) -> tuple[VolumeJob, ...]:
         state, engine = self.leader.state, _engine_of(self.leader, node)
@@ -97,15 +99,15 @@ class VolumeBackups(Controller):
         if not records:
             return ()
         jobs, waiting = [], waiting_for(records.values())
-        for one in state.volumes.backed_up():
-            record = records.get(one.volume)
+        for backup in state.volumes.backed_up():
+            record = records.get(backup.volume)
             if record is not None and _is_expected(state, record, engine):
-                runtime, identity = _runtime_of(state, one), record.identity
-                jobs.append(VolumeJob(id=0, kind="expect", volume=one.volume, runtime=runtime, identity=identity))
-            if record is None or record.job is None or record.job.engine != engine or one.volume in waiting:
+                runtime, identity = _runtime_of(state, backup), record.identity
+                jobs.append(VolumeJob(id=0, kind="expect", volume=backup.volume, runtime=runtime, identity=identity))
+            if record is None or record.job is None or record.job.engine != engine or backup.volume in waiting:
                 continue
-            if record.job.kind != "restore" or state.volumes.can_restore(one.volume):
-                jobs.append(_job(state, record, record.job, one))
+            if record.job.kind != "restore" or state.volumes.can_restore(backup.volume):
+                jobs.append(_job(state, record, record.job, backup))
         return tuple(jobs)
 
     def _working_nodes(self) -> tuple[str, ...]:
@@ -113,7 +115,11 @@ class VolumeBackups(Controller):
         table = self.leader.state.node_table()
         records = self.leader.state.volumes.backups().values()
         engines = [record.job.engine for record in records if record.job is not None]
-        unseen = [one.volume for one in records if is_directory(one.volume) and (one.is_missing or not one.identity)]
+        unseen = [
+            record.volume
+            for record in records
+            if is_directory(record.volume) and (record.is_missing or not record.identity)
+        ]
         engines += [engine for path in unseen for engine in self.leader.state.volume_table().engines_with(path)]
         return tuple([node.name for node in table.among(table.using(*engines) & table.ready)]) if engines else ()
 
@@ -137,46 +143,46 @@ class VolumeBackups(Controller):
         if commands or not self._is_due:
             return commands
         self._is_due = False
-        settings = {one.volume: one for one in state.volumes.backed_up()}
+        settings = {backup.volume: backup for backup in state.volumes.backed_up()}
         for volume, record in records.items():
             if record.job is not None and volume not in settings:
                 why = f"{volume} has no backups any more"
                 commands.append(EndBackupJob(volume=volume, id=record.job.id, now_ms=wall_ms, problem=why))
-        for one in settings.values():
-            record = records.get(one.volume)
+        for backup in settings.values():
+            record = records.get(backup.volume)
             job = None if record is None else record.job
             if job is not None:
                 table = state.node_table()
                 if table.is_reachable(job.engine):
                     continue
                 # Data that is being replaced cannot be used before that is complete.
-                if job.kind != "restore" or job.engine not in state.volume_table().engines_with(one.volume):
+                if job.kind != "restore" or job.engine not in state.volume_table().engines_with(backup.volume):
                     why = "its host went down meanwhile"
-                    commands.append(EndBackupJob(volume=one.volume, id=job.id, now_ms=wall_ms, problem=why))
+                    commands.append(EndBackupJob(volume=backup.volume, id=job.id, now_ms=wall_ms, problem=why))
                     continue
             if record is not None and job is None and record.awaits_restore and _can_restore(record, wall_ms):
-                if target := state.volumes.target_after_loss(one.volume) or self._node_for("restore", one.volume):
-                    chosen = choose_backup(record, one.settings, wall_ms).id
-                    commands.append(RestoreVolume(volume=one.volume, snapshot=chosen, node=target))
+                if target := state.volumes.target_after_loss(backup.volume) or self._node_for("restore", backup.volume):
+                    chosen = choose_backup(record, backup.settings, wall_ms).id
+                    commands.append(RestoreVolume(volume=backup.volume, snapshot=chosen, node=target))
                 continue
-            if record is not None and self._is_lost(one, record, wall_ms):
+            if record is not None and self._is_lost(backup, record, wall_ms):
                 is_there = record.is_missing and state.node_table().is_reachable(record.seen_on or "")
-                target = "" if is_there else state.volumes.target_after_loss(one.volume)
+                target = "" if is_there else state.volumes.target_after_loss(backup.volume)
                 if target or is_there:
-                    reason = f"its data has been missing or out of reach for {one.settings.restore_after_s:g} s"
-                    choice = choose_backup(record, one.settings, wall_ms)
+                    reason = f"its data has been missing or out of reach for {backup.settings.restore_after_s:g} s"
+                    choice = choose_backup(record, backup.settings, wall_ms)
                     which = "its newest backup" if choice.backup == record.newest else f"the backup {choice.id}"
                     reason += "" if choice.other is None else f"; the other choice was the backup {choice.other.id}"
-                    self.term.explain(f"restore {one.volume} from {which}", reason, volume=one.volume)
-                    restore = RestoreVolume(volume=one.volume, snapshot=choice.id, node=target, is_automatic=True)
+                    self.term.explain(f"restore {backup.volume} from {which}", reason, volume=backup.volume)
+                    restore = RestoreVolume(volume=backup.volume, snapshot=choice.id, node=target, is_automatic=True)
                     commands.append(restore)
                 continue
             if job is not None:
                 continue
-            due = self._due_job(one, record, wall_ms)
-            node = due and self._node_for(due[0], one.volume)
+            due = self._due_job(backup, record, wall_ms)
+            node = due and self._node_for(due[0], backup.volume)
             if due and node:
-                commands.append(StartBackupJob(volume=one.volume, kind=due[0], node=node, handled_ms=due[1]))
+                commands.append(StartBackupJob(volume=backup.volume, kind=due[0], node=node, handled_ms=due[1]))
         return commands
 
     def _is_lost(self, one: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
@@ -208,7 +214,11 @@ class VolumeBackups(Controller):
             return "list", 0
         waited_ms, volumes = wall_ms - record.ended_ms, self.leader.state.volume_table()
         if one.volume in volumes.without_data or record.must_list:
-            again_ms = LIST_AGAIN_MS if record.is_listed else WAITING_LIST_AGAIN_MS if record.problem else 0
+            again_ms = 0
+            if record.is_listed:
+                again_ms = LIST_AGAIN_MS
+            elif record.problem:
+                again_ms = WAITING_LIST_AGAIN_MS
             return ("list", 0) if not 0 <= waited_ms < again_ms else None
         if not record.is_listed and waited_ms >= LIST_AGAIN_MS:
             return "list", 0
@@ -322,9 +332,11 @@ def _end_of(status: VolumeJobStatus, wall_ms: int, rules: int) -> EndBackupJob:
     if rules >= Rules.BACKUPS_KNOW_THEIR_GAPS:
         end = replace(end, empty=status.empty, cleanup_problem=status.cleanup_problem)
     elif status.snapshots:
-        status = replace(status, snapshots=tuple([replace(one, lacks=()) for one in status.snapshots]))
+        status = replace(status, snapshots=tuple([replace(snapshot, lacks=()) for snapshot in status.snapshots]))
     if status.snapshots and rules < Rules.RELEASES_WAIT_FOR_BACKUPS:
         status = replace(status, snapshots=tuple([replace(backup, release=0) for backup in status.snapshots]))
     if rules >= NEWER["Snapshot.history"]:
         return replace(end, snapshots=status.snapshots, unlisted=status.unlisted, ssh_key=status.ssh_key)
-    return replace(end, snapshots=status.snapshots and tuple([replace(one, history="") for one in status.snapshots]))
+    return replace(
+        end, snapshots=status.snapshots and tuple([replace(snapshot, history="") for snapshot in status.snapshots])
+    )

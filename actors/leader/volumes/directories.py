@@ -55,7 +55,7 @@ class DirectorySearch(Controller):
         for path in dict.fromkeys([*volumes.directories, *self._answers]):
             known = volumes.directories.get(path, ())
             answers = dict(known) | self._answers[path] if path in self._answers else {}
-            fingerprints = tuple(sorted([one for one in answers.items() if table.with_engine(one[0])]))
+            fingerprints = tuple(sorted([answer for answer in answers.items() if table.with_engine(answer[0])]))
             if fingerprints != known:
                 due.append(RecordDirectory(path=path, fingerprints=fingerprints))
         return due

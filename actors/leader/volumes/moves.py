@@ -100,14 +100,14 @@ class VolumeMoves(Controller):
         ]
         jobs += [
             VolumeJob(
-                id=one.id,
-                kind="discard" if one.move else "remove",
-                volume=one.volume,
-                runtime=state.volumes.runtime_with(one.volume),
-                move=one.move,
+                id=leftover.id,
+                kind="discard" if leftover.move else "remove",
+                volume=leftover.volume,
+                runtime=state.volumes.runtime_with(leftover.volume),
+                move=leftover.move,
             )
-            for one in moving.leftovers.values()
-            if one.engine == engine and not one.is_kept
+            for leftover in moving.leftovers.values()
+            if leftover.engine == engine and not leftover.is_kept
         ]
         return tuple(jobs)
 
@@ -125,10 +125,10 @@ class VolumeMoves(Controller):
             self._statuses, self._waiting_ns, self._interrupted, self._services = {}, {}, {}, {}
             return []
         due = [command for move in moving.under_way() for command in self._next_steps(state, move, now_ns)]
-        for one in moving.leftovers.values():
-            status = self._statuses.get((one.id, one.volume))
-            if not one.is_kept and status is not None and status.has_ended and not status.problem:
-                due.append(VolumeRemoved(id=one.id, volume=one.volume))
+        for leftover in moving.leftovers.values():
+            status = self._statuses.get((leftover.id, leftover.volume))
+            if not leftover.is_kept and status is not None and status.has_ended and not status.problem:
+                due.append(VolumeRemoved(id=leftover.id, volume=leftover.volume))
         return due
 
     def _next_drained(self, state: ClusterState, now_ns: int) -> tuple[str, str] | None:
@@ -162,16 +162,20 @@ class VolumeMoves(Controller):
         # Once replicas have stopped, they only wait for their data.
         services = self._services_of(state, move) if move.phase == "copying" else ()
         images = [self._images.why_not_ready(state, service, move.node, now_ns) for service in services]
-        ended = [one for volume in move.volumes if (one := self.status(move, volume)) is not None and one.has_ended]
-        problem = next(filter(None, [*[one.problem for one in ended], *images]), "")
-        is_interrupted = any(one.is_interrupted for one in ended)
+        ended = [
+            round_status
+            for volume in move.volumes
+            if (round_status := self.status(move, volume)) is not None and round_status.has_ended
+        ]
+        problem = next(filter(None, [*[end.problem for end in ended], *images]), "")
+        is_interrupted = any(end.is_interrupted for end in ended)
         if is_interrupted or (problem and self._interrupted.get(move.id) == move.round):
             yield again
         elif problem:
             yield _fail_move(move, problem)
         elif len(ended) == len(move.volumes) and None not in images:
             is_last = move.round - move.first_round + 1 >= MAX_ROUNDS
-            is_enough = is_last or sum(one.done_mib for one in ended) <= LITTLE_MIB
+            is_enough = is_last or sum(end.done_mib for end in ended) <= LITTLE_MIB
             yield ContinueVolumeMove(id=move.id, phase=move.phase, round=move.round, is_enough=is_enough)
 
     def _services_of(self, state: ClusterState, move: VolumeMove) -> tuple[str, ...]:

@@ -17,8 +17,8 @@ def volume_names(state: ClusterState) -> list[str]:
 
 
 def lost_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str] | None:
-    """The volumes whose newest data could leave the cluster with these nodes. Those that share an engine with others
-    take nothing along. None if no replica is real."""
+    """The volumes whose newest data could leave the cluster with these nodes. A node that shares its engine with a
+    remaining node takes nothing along. None if no replica is real."""
     table = state.node_table()
     if not table.has_real:
         return None
@@ -54,7 +54,7 @@ def volume_view(
     database = state.database_table().with_volume(name)
     members = () if database is None else database.engines
     is_missing = name in volumes.without_data
-    for engine in (*[one for one in volumes.copies(name) if not (is_missing and one in used)], *old):
+    for engine in (*[engine for engine in volumes.copies(name) if not (is_missing and engine in used)], *old):
         names = [node.name for node in table.with_engine(engine)]
         # Released clients fail on any further value.
         data: Literal["current", "other", "undecided", "old"] = "current" if engine in used else "other"
@@ -84,13 +84,13 @@ def _move_view(state: ClusterState, name: str, moves: VolumeMoves | None) -> res
     if move is None:
         return None
     told = [None if moves is None else moves.status(move, volume) for volume in move.volumes]
-    totals = [None if one is None else one.total_mib for one in told]
+    totals = [None if status is None else status.total_mib for status in told]
     services = [service for volume in move.volumes for service in state.volumes.services_with(volume)]
     return {
         "node": move.node,
         "state": "failed" if move.problem else move.phase,
         "round": move.round - move.first_round + 1,
-        "done_mib": sum([one.done_mib for one in told if one is not None]),
+        "done_mib": sum([status.done_mib for status in told if status is not None]),
         "total_mib": None if None in totals else sum([total for total in totals if total is not None]),
         "volumes": list(move.volumes),
         "services": list(dict.fromkeys(services)),

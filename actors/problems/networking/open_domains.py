@@ -38,7 +38,7 @@ def _open_in(stack: tuple[_Service, ...]) -> list[tuple[str, list[str], str]]:
     routers = routers_by_service({name: dict(labels) for name, labels, _ in stack})
     found = []
     for name, _, domains in stack:
-        guards = {f"{one.name}{one.path}": guard for one, guard in unguarded(domains, routers.get(name, ()))}
+        guards = {f"{domain.name}{domain.path}": guard for domain, guard in unguarded(domains, routers.get(name, ()))}
         if guards:
             found.append((name, list(guards), next(iter(guards.values()))))
     return found

@@ -69,7 +69,8 @@ class Fleet:
         self.free = self.capacity.copy()
         self.gpu_free = self.gpu_capacity.copy()
         self.is_open: Mask = np.ones(nodes, dtype=np.bool_)
-        # For each node, so that filters need not examine every device: total free milli, those of the freest device,
+        # For each node, so that filters need not examine every device: total free milli, free milli of the freest
+        # device,
         # and whole devices.
         self.gpu_total = self.gpu_free.sum(axis=1)
         self.gpu_largest = self.gpu_free.max(axis=1, initial=0)

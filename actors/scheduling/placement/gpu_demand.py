@@ -30,7 +30,8 @@ LOOK = 64
 
 
 class Mix(msgspec.Struct, frozen=True, kw_only=True):
-    """Kinds of replicas with GPUs. Asks are the different (gpus, gpu_milli) among them, those with one device first."""
+    """Kinds of replicas with GPUs. Asks are their distinct (gpus, gpu_milli), beginning with the asks for one
+    device."""
 
     amounts: Ints  # int64[columns, kinds]
     model_will_do: Mask | None  # bool[models, kinds]; None if no kind restricts the model

@@ -53,8 +53,8 @@ class Measured:
     # input
 
     def begin(self, round: int, services: Iterable[str]) -> None:
-        """A new round has started. Replicas that are placed from now on are not included in earlier ones. services:
-        those that were measured in the last round; others are forgotten."""
+        """Start a new round. Earlier measurements do not include the replicas that are placed from now on. `services`
+        were measured in the last round, and all others are forgotten."""
         self._round = round
         self._of_one = {name: self._of_one[name] for name in services if name in self._of_one}
         self._mean = None
@@ -88,8 +88,8 @@ class Measured:
     # results
 
     def expected(self, service: str, needs: Needs) -> Mapping[str, float]:
-        """The expected usage of another replica by metric: that of the same service, otherwise its reservation,
-        otherwise that of other services."""
+        """The expected usage of another replica, by metric. The best guess is the service's measured usage, then its
+        reservation, and then the usage of other services."""
         known = self._of_one.get(service)
         if known is None and needs.more:
             known = {name: float(units) for name, units in needs.more}

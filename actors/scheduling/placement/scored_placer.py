@@ -152,9 +152,9 @@ class Placer:
 
         The replicas are placed in the order of `order_of`, and the profile knows all of them in advance.
         """
-        for one in wanted:
-            self._kind(one)
-            self.profile.arrived(one)
+        for task in wanted:
+            self._kind(task)
+            self.profile.arrived(task)
         answers: dict[int, Placed | Unplaced] = {}
         for index in self.order_of(wanted):
             answers[index] = self.place(wanted[index], is_new=False)

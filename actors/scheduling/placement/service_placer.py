@@ -83,7 +83,7 @@ class ServicePlacer:
     def __init__(
         self, state: ClusterState, room: Room, scores: Scores | None = None, specs: Iterable[ServiceSpec] = ()
     ) -> None:
-        """specs: those of the services in the plan, to which affinities may refer."""
+        """`specs` are the specs of the services in the plan, to which affinities may refer."""
         self._watched = dict.fromkeys(near.service for spec in specs for near in spec.placement.affinities)
         self._unplaceable: dict[tuple[Needs, Placement], None] = {}
         self._state = state
@@ -92,7 +92,7 @@ class ServicePlacer:
         self._scores.forget_others(room.devices)
         self._work_left = MAX_WORK
         self._declared: tuple[str, ...] | None = None
-        # The columns of fleets from which the room was already subtracted, and of those that know the expected
+        # The columns of fleets from which the room was already subtracted, and of fleets that know the expected
         # requests.
         self._in_step: tuple[str, ...] | None = None
         self._knowing: tuple[tuple[str, ...], ...] = ()
@@ -190,7 +190,7 @@ class ServicePlacer:
     def scores(self, spec: ServiceSpec, most: Ints) -> dict[int, tuple[int | None, int]]:
         """(score, sum of affinity weights) of the nodes that can take a replica, by number.
 
-        The score is that of the profile, and higher is better. It is None for `spread`, which uses free slots. For
+        The profile determines the score, and higher is better. It is None for `spread`, which uses free slots. For
         `usage`, it is the free percentage.
         """
         weight = weights(self._state, spec.placement, self._started)
@@ -265,8 +265,10 @@ class ServicePlacer:
 
         def place(count: int, most: Ints) -> Ints:
             placed = placer.place_same(wanted, count, most)
-            one_by_one.extend((one.node, sum(1 << device for device in one.devices)) for one in placed)
-            return np.bincount(np.array([one.node for one in placed], dtype=np.int64), minlength=most.size)
+            one_by_one.extend(
+                (placement.node, sum(1 << device for device in placement.devices)) for placement in placed
+            )
+            return np.bincount(np.array([placement.node for placement in placed], dtype=np.int64), minlength=most.size)
 
         return lambda count, most, held: over_groups(levels, count, most, held, place)
 
@@ -304,7 +306,8 @@ class ServicePlacer:
 
         The other replicas of this service in the same plan count, so they are spread even without measurements.
         """
-        loads, free = self._measured_loads(), self._room.slots if sign > 0 else self._room.free(SLOTS)
+        loads = self._measured_loads()
+        free = self._room.slots if sign > 0 else self._room.free(SLOTS)
         percent = loads.percent()
         chosen = np.zeros(most.size, dtype=np.int64)
         queue = [
@@ -344,8 +347,8 @@ class ServicePlacer:
         return placer, _reservation(needs, columns)
 
     def _columns(self, needs: Needs) -> tuple[str, ...]:
-        """The resources to compare: those that every node declares, and slots only if the replica reserves nothing
-        else."""
+        """Choose the resources to compare: all that every node declares. Slots only count if the replica reserves
+        nothing else."""
         if not needs.gpus and not any(not name.startswith(PORT) for name, _ in needs.more):
             return (SLOTS,)
         if self._declared is None:

@@ -46,13 +46,13 @@ class FieldChange(msgspec.Struct, frozen=True, kw_only=True):
 class ServicePlanned(msgspec.Struct, frozen=True, kw_only=True):
     """The effect on one service. before, after: None if it does not exist at that time.
 
-    starts, stops: replicas that are added or removed. moves: those that start on another node because theirs is no
-    longer available or suitable. replaces: those that are replaced because of a different template. keeps: those that
-    are not affected. waits: those without a node at the end, and waited: at the beginning. nodes: (name, starts,
-    stops) of each affected node, in the order in which they joined. preempted_by: (service, replicas) for which this
-    many stop or move. reason, summary, failed_filters: why replicas wait, in a sentence, in numbers of nodes, and for
-    each node. If none waits, `reason` is why replicas do not leave their nodes. interruption: why an update
-    would stop all its running replicas before a new one runs, if it would.
+    starts, stops: replicas that are added or removed. moves: replicas that start on another node because theirs is no
+    longer available or suitable. replaces: replicas that get a different template. keeps: unaffected replicas. waits,
+    waited: replicas without a node at the end, and at the beginning. nodes: (name, starts, stops) of each affected
+    node, in the order in which they joined. preempted_by: (service, replicas) for which this many stop or move. reason,
+    summary, failed_filters: why replicas wait, in a sentence, in numbers of nodes, and for each node. If none waits,
+    `reason` is why replicas do not leave their nodes. interruption: why an update would stop all its running replicas
+    before a new one runs, if it would.
     """
 
     name: str
@@ -164,8 +164,8 @@ def _concerned(
     forecast: Forecast,
     lost: dict[str, Counter[int]],
 ) -> Iterator[str]:
-    """The services in the request, followed by those with a replica that starts, stops, is lost or starts to wait, in
-    order."""
+    """The services in the request, followed by the services with a replica that starts, stops, is lost or starts to
+    wait, in order."""
     named: tuple[str, ...] = ()
     match plan_request:
         case ServicePlanRequest(name=name):
@@ -174,12 +174,12 @@ def _concerned(
             named = tuple([name for name, _ in specs])
     yield from named
     for name in {**before, **after}:
-        one, other = before.get(name), after.get(name)
+        old, other = before.get(name), after.get(name)
         is_touched = name in forecast.tallies or name in lost
         is_changed = (
-            one is None
+            old is None
             or other is None
-            or (one.version, one.pending, one.misplaced) != (other.version, other.pending, other.misplaced)
+            or (old.version, old.pending, old.misplaced) != (other.version, other.pending, other.misplaced)
         )
         if name not in named and (is_touched or is_changed):
             yield name
@@ -241,7 +241,7 @@ def _foresee_image(service: ServicePlanned, request: PlanRequest) -> ImageChange
 def _changes(before: ServiceRecord | None, after: ServiceRecord | None) -> tuple[FieldChange, ...]:
     if before is None or after is None or before.version == after.version:
         return ()
-    one, other = dict(_flat(before.spec)), dict(_flat(after.spec))
+    old, other = dict(_flat(before.spec)), dict(_flat(after.spec))
     is_replaced = not is_same_template(before.spec, after.spec)
     shown, shown_after = dict(_flat(_brief(before.spec))), dict(_flat(_brief(after.spec)))
     return tuple(
@@ -252,8 +252,8 @@ def _changes(before: ServiceRecord | None, after: ServiceRecord | None) -> tuple
                 after=shown_after.get(field),
                 replaces=is_replaced and field.split(".")[0] in TEMPLATE and not field.startswith(LOADS),
             )
-            for field in {**one, **other}
-            if one.get(field) != other.get(field)
+            for field in {**old, **other}
+            if old.get(field) != other.get(field)
         ]
     )
 

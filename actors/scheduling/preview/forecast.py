@@ -121,8 +121,14 @@ class Forecast:
     def _complete_jobs(self) -> bool:
         """Let the running replicas of jobs succeed if other services wait for that. Returns whether any has."""
         state, has_ended = self.state, False
-        waiting = [one for one in state.unsettled() if state.unmet(one.name) or state.unmet_for_update(one.name)]
-        jobs = [job for one in waiting for job, condition in one.spec.depends_on.items() if condition == "completed"]
+        waiting = [
+            service
+            for service in state.unsettled()
+            if state.unmet(service.name) or state.unmet_for_update(service.name)
+        ]
+        jobs = [
+            job for service in waiting for job, condition in service.spec.depends_on.items() if condition == "completed"
+        ]
         for job in dict.fromkeys(jobs):
             record = state.service(job)
             if record is None or (record.spec.restart.condition == "any" and not record.spec.is_job):

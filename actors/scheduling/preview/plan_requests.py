@@ -18,7 +18,7 @@ class _PlanRequest(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class ServicePlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="service"):
-    """Create a service or replace its spec. Other fields are those of the command PutService."""
+    """Create a service or replace its spec. The other fields are as in the command PutService."""
 
     name: str
     spec: ServiceSpec
@@ -37,7 +37,7 @@ class StackPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="s
     ignored: tuple[tuple[str, str], ...] = ()
     keeps_replicas: tuple[str, ...] = ()
     stacks: tuple[str, ...] | None = None
-    """Those of the command Authored."""
+    """The stacks that the caller may change, as in the command Authored."""
     keeps: tuple[str, ...] = ()
     like_compose: bool | None = None
     mounted_ranges: tuple[tuple[str, str, str], ...] = ()
@@ -52,7 +52,7 @@ class CallPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="ca
 
 
 class DrainPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="drain"):
-    """Drain nodes. parallel and deadline_s are those of the command UpdateNode."""
+    """Drain nodes. `parallel` and `deadline_s` are as in the command UpdateNode."""
 
     nodes: tuple[str, ...]
     parallel: int = 0

@@ -57,9 +57,8 @@ def survival_slices(
     images: LocalImages | None = None,
     heirs: Heirs | None = None,
 ) -> Generator[None, None, Survival]:
-    """Compute the report in steps. Yields after a few milliseconds of work. copy: a fork of the state for this
-    purpose. measured: the leader's measurements, for services that are placed by them. images: those that no registry
-    has.
+    """Compute the report in steps. Yields after a few milliseconds of work. copy: a fork of the state for this purpose.
+    measured: the leader's measurements, for services that are placed by them. images: the images that no registry has.
 
     The report describes the cluster after all current changes have finished.
     """
@@ -165,7 +164,7 @@ class _Proof:
         return found
 
     def _key(self, record: ServiceRecord) -> tuple[Needs, Placement, str]:
-        # The maximum number of replicas per node counts only those of the service, so such services are not combined.
+        # A limit of replicas per node counts each service by itself, so such services are not combined.
         place = record.located.where
         return needs_of(record.spec), place, record.name if place.max_replicas_per_node else ""
 

@@ -86,7 +86,7 @@ def even_slices(state: ClusterState, max_moves: int) -> Generator[None, None, Ev
     while spreading.step():
         yield
     return EvenPlan(
-        moves=tuple([fleet.move(*one) for one in spreading.made]),
+        moves=tuple([fleet.move(*move) for move in spreading.made]),
         cost_before=fleet.percent(before),
         cost_after=fleet.percent(float(fleet.excess().sum())),
         made_at=made_at,
@@ -94,7 +94,7 @@ def even_slices(state: ClusterState, max_moves: int) -> Generator[None, None, Ev
 
 
 class _ClusterColumns:
-    """The cluster in columns: the relevant nodes, and the tasks that may move or that affect those that do."""
+    """The cluster in columns: the relevant nodes, and the tasks that may move or that affect a move."""
 
     def __init__(self, state: ClusterState) -> None:
         table = state.node_table()
@@ -120,7 +120,8 @@ class _ClusterColumns:
         for number, record in self._of.items():
             # A node of a nested cluster would leave its cluster and be replaced by a new member.
             is_free = record.spec.mode == "replicated" and is_plain(record.spec) and record.spec.cluster is None
-            # Those with data would move to another node of the same host at most, which is not worth an interruption.
+            # Replicas with data would move to another node of the same host at most, which is not worth an
+            # interruption.
             is_free = is_free and not volumes_in(record.located.placement)
             if is_free and (record.update is None or record.update.completed_ms is not None):
                 # A different template or size would be more than a move.
@@ -129,7 +130,7 @@ class _ClusterColumns:
                 self.movable |= (self.service == number) & is_new
 
     def _weigh(self) -> None:
-        """The resources to compare, with equal weights: those that every node limits and some replica uses."""
+        """Give equal weights to the resources that every node limits, and that some replica uses."""
         total, held = self.capacity.sum(axis=0), self.taken.sum(axis=0)
         counts = (self.capacity < ENDLESS).all(axis=0) & (total > 0) & (held > 0)
         counts &= np.array([not name.startswith(UNEVEN) for name in self.resources], dtype=bool)
@@ -298,8 +299,8 @@ class _Spreading:
                 return True
             made.append(back)
             self._note(*back)
-        for one in made:
-            self._settle(one)
+        for made_move in made:
+            self._settle(made_move)
         return True
 
     def _next_move(self, number: int, *, between_nodes: bool = True) -> tuple[int, int, int] | None:

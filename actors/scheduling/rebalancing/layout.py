@@ -1,7 +1,7 @@
 """An assignment that changes move by move, with its cost kept up to date.
 
-One call calculates the cost of a task on every node at once, and another that of its exchange with every other task.
-This makes numpy fast enough for a search. Amounts are integers in floats, which are exact (see Problem).
+One call calculates the cost of a task on every node at once, and another the cost of exchanging it with every other
+task. This makes numpy fast enough for a search. Amounts are integers in floats, which are exact (see Problem).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Rebalances the fleet of a program, which has more rules and costs than a cluster: an ordered list of moves that are
 each possible when their turn comes. Clusters need nothing of this.
 
-The model is that of Google's machine reassignment challenge (ROADEF/EURO 2012), whose machines, processes and services
+The model comes from Google's machine reassignment challenge (ROADEF/EURO 2012), whose machines, processes and services
 are our nodes, tasks and services. It adds these to `problem.py`:
 
 - A transient resource, such as disk space, is also used at the home of a task that has moved, because both copies exist
@@ -235,7 +235,7 @@ class Reassignment:
         if self.requirement.size and self.requirement.min() < 0:
             raise ValueError("requirement has negative amounts; a task takes 0 or more of each resource")
         resources = self.capacity.shape[1]
-        for number in (number for one in self.balances for number in (one.first, one.second)):
+        for number in (number for balance in self.balances for number in (balance.first, balance.second)):
             if not 0 <= number < resources:
                 raise ValueError(f"a balance names resource {number}; there are {resources}")
         for number in (number for pair in self.depends for number in pair if number < 0):
@@ -248,9 +248,9 @@ class Reassignment:
         capacity, need = self.capacity.astype(np.float64), self.requirement.sum(axis=0, dtype=np.float64)
         load = np.maximum(-self.safety.astype(np.float64), 0).sum(axis=0) + need
         cost = float((load * self.resource_weight).sum())
-        for one in self.balances:
-            free = np.maximum(one.target * capacity[:, one.first] - capacity[:, one.second], 0).sum()
-            cost += one.weight * float(free + need[one.second] + abs(one.target) * need[one.first])
+        for balance in self.balances:
+            free = np.maximum(balance.target * capacity[:, balance.first] - capacity[:, balance.second], 0).sum()
+            cost += balance.weight * float(free + need[balance.second] + abs(balance.target) * need[balance.first])
         cost += float(self.task_move_cost.sum(dtype=np.float64)) * (self.task_move_weight or 0)
         each = self.service_move_weight + self.node_move_weight * float(self.node_move_cost.max(initial=0))
         return cost + self.tasks * each
@@ -263,9 +263,12 @@ class ReassignmentLayout(Layout):
         super().__init__(fleet.problem())
         need, capacity, balances = fleet.requirement.T, fleet.capacity.T, fleet.balances
         self._set_levels(
-            [*-fleet.safety.T, *(one.target * capacity[one.first] - capacity[one.second] for one in balances)],
-            [*need, *(need[one.second] - one.target * need[one.first] for one in balances)],
-            [*fleet.resource_weight, *(one.weight for one in balances)],
+            [
+                *-fleet.safety.T,
+                *(balance.target * capacity[balance.first] - capacity[balance.second] for balance in balances),
+            ],
+            [*need, *(need[balance.second] - balance.target * need[balance.first] for balance in balances)],
+            [*fleet.resource_weight, *(balance.weight for balance in balances)],
         )
         self._spread = fleet.spread
         self._needs: list[list[int]] = [[] for _ in range(fleet.services)]

@@ -74,7 +74,7 @@ def _between(service: ServiceSpread, above: Ints, groups: Ints, weight_of: Ints 
 
 
 MOST_GROUPS = 8
-"""The maximum number of groups to examine that have too many replicas, and of those that have too few."""
+"""How many groups are examined at most, both among the groups with too many replicas and among those with too few."""
 
 
 def _pairs(over: Floats) -> Iterator[tuple[int, int]]:

@@ -36,7 +36,7 @@ EARLIER_KEPT = 10
 
 
 class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
-    """A service. `placed` and `lost` count its tasks that should run, on ready nodes and on those that are down.
+    """A service. `placed` and `lost` count its tasks that should run, on ready and on down nodes.
 
     replicas: how many should run: the number in the spec, for a global service the number of suitable nodes, for an
     autoscaled one the last decision, for a cron service the size of its current run. misplaced: how many of the placed

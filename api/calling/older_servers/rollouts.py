@@ -37,9 +37,14 @@ class OlderRollout:
         is_overtaken = any(spec | {"replicas": 0} != service["spec"] | {"replicas": 0} for spec in specs)
         ages_s = [task["age_s"] for task in tasks if task["state"] == task["desired"] == "RUNNING"]
         has_crashed = any(past["version"] >= changed["version"] for past in service.get("history", ()))
+        fate = "current"
+        if is_rolled_back:
+            fate = "rolled-back"
+        elif is_overtaken:
+            fate = "overtaken"
         return {
             "service": service | {"running": len(ages_s)},
-            "fate": "rolled-back" if is_rolled_back else "overtaken" if is_overtaken else "current",
+            "fate": fate,
             "began_update": False,
             "age_s": 0.0,
             "pulling": sum(task["state"] == "PREPARING" for task in tasks),

@@ -20,8 +20,8 @@ from ..http_client import HttpClient, TooOld
 
 
 def adapt_to_server(client: HttpClient, stack: str, document: dict[str, Any], services: Mapping[str, Any]) -> None:
-    """Rewrite the document if it needs that, unless the server is known to be newer. `services` are those that the
-    stack has now, by their names in the document."""
+    """Rewrite the document if it needs that, unless the server is known to be newer. `services` are the stack's current
+    services, by their names in the document."""
     deployed = {name: service["spec"] for name, service in services.items()}
     if any(map(_has_fields, deployed.values())):
         return
