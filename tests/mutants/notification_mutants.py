@@ -12,11 +12,11 @@ def output_arrives(_: int) -> None:
 
 NOTIFICATIONS: dict[str, Mutant] = {
     "tells what another leader has told": (
-        "tell", "if one.subject not in told", "if True",
+        "tell", "if problem.subject not in told", "if True",
         commands.test_a_problem_is_told_once_whoever_notices_it,
     ),
     "does not remember what was told": (
-        "tell", "told |= {one.subject: _short(one) for one in began}", "pass",
+        "tell", "told |= {problem.subject: _short(problem) for problem in began}", "pass",
         notifications.test_a_crash_loop_with_two_changes_of_leaders_is_two_messages,
     ),
     "sends the secrets of services": (

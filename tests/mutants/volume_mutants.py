@@ -143,7 +143,7 @@ VOLUMES: dict[str, Mutant] = {
         on_database(moves.test_an_unsuitable_target_is_refused),
     ),
     "deletes the old copy before a replica runs with the new one": (
-        "volume_removed", "not one.is_kept", "True",
+        "volume_removed", "not leftover.is_kept", "True",
         moves.test_the_old_copy_of_an_unused_volume_is_kept_until_a_user_deletes_it,
     ),
     "starts replicas while their volume is being restored": (

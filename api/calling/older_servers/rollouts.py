@@ -37,7 +37,7 @@ class OlderRollout:
         is_overtaken = any(spec | {"replicas": 0} != service["spec"] | {"replicas": 0} for spec in specs)
         ages_s = [task["age_s"] for task in tasks if task["state"] == task["desired"] == "RUNNING"]
         has_crashed = any(past["version"] >= changed["version"] for past in service.get("history", ()))
-        fate = "current"
+        fate: Literal["current", "rolled-back", "overtaken"] = "current"
         if is_rolled_back:
             fate = "rolled-back"
         elif is_overtaken:
