@@ -120,7 +120,7 @@ class StaleVersion(Conflict):
 
 
 class PortInUse(Conflict):
-    """Another program or node listens on `host:port`."""
+    """Another program or node already listens on `host:port`."""
 
     def __init__(self, host: str, port: int, *, hint: str = "") -> None:
         super().__init__(f"port {port} on {host} is in use", hint=hint or "choose another port")

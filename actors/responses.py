@@ -95,7 +95,7 @@ class UpdateView(TypedDict):
     canary_s: NotRequired[float]
     """While old replicas wait until the first new one has passed its `monitor` time: the remaining seconds."""
     previous_ran: NotRequired[bool]
-    """Only if the version to which a rollback leads was not running when it was replaced."""
+    """Present if the version that a rollback restores was not running when it was replaced."""
     restored_version: NotRequired[int]
     """If a user has asked for a rollback: the earlier version to which it returns."""
 
@@ -108,7 +108,7 @@ class ReplacementView(TypedDict):
     why_stops_first: NotRequired[str]
     why_not_rolled_back: NotRequired[str]
     runs_once: NotRequired[bool]
-    """Only if a replica could not run beside its successor on the same host."""
+    """Present if a replica could not run beside its successor on the same host."""
 
 
 class DataView(TypedDict):
@@ -325,7 +325,7 @@ class PublishedPortView(TypedDict):
     publisher: Literal["docker", "proxy", "process"]
     """The container engine, Raftyard's proxy, or the replica itself."""
     is_closed: NotRequired[bool]
-    """Only if Docker does not publish it, because all networks of the service are internal."""
+    """Present if Docker does not publish the port, because all networks of the service are internal."""
 
 
 class ServiceSummary(TypedDict):
@@ -368,7 +368,7 @@ class ServiceSummary(TypedDict):
     is_stopped: NotRequired[bool]
     """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
     has_canary: NotRequired[bool]
-    """Only if its updates start new replicas first and are rolled back, unless the spec says otherwise."""
+    """Present if its updates start new replicas first and are rolled back, unless the spec says otherwise."""
     replacement: NotRequired[ReplacementView]
     data: NotRequired[list[DataView]]
     """Only if its replicas write to volumes or directories."""
@@ -487,7 +487,7 @@ class NextRun(TypedDict):
 
 
 class CronView(NextRun):
-    """Also the last run, and the number of runs that took place, were skipped, and were missed."""
+    """A schedule with its next and last run, and the number of runs that took place, were skipped, and were missed."""
 
     last_run: CronRun | None
     runs: int
@@ -519,7 +519,8 @@ class PortView(TypedDict):
 
 
 class ServiceDetail(ServiceSummary, VersionOutcome):
-    """Also where it runs, why the other replicas wait, which tasks have ended, and earlier specs, newest first."""
+    """A service in detail: where it runs, why other replicas wait, which tasks have ended, and its earlier specs,
+    newest first."""
 
     load_distribution: dict[str, int]
     history: list[PastTask]
@@ -881,7 +882,7 @@ class Danger(TypedDict):
 
 
 class StackDetail(StackSummary):
-    """Also the services themselves."""
+    """A stack together with its services."""
 
     services: list[ServiceSummary]
     release: NotRequired[int]
@@ -1058,7 +1059,7 @@ class VolumeCopy(TypedDict):
     """Something other than Raftyard has deleted this copy."""
     is_reachable: bool
     age_s: NotRequired[float | None]
-    """Since it was created."""
+    """The time since the copy was created."""
     size_mib: NotRequired[int | None]
     users: NotRequired[list[str]]
     """The services and containers that have it now."""
@@ -1109,7 +1110,7 @@ class BackupSummary(TypedDict):
     """Why `keep` could not be applied."""
     is_empty: NotRequired[bool]
     is_unsaved: NotRequired[bool]
-    """Both describe the last backup, as in `VolumeSnapshot`."""
+    """This field and the previous one describe the last backup, as in `VolumeSnapshot`."""
 
 
 class PoolCopy(TypedDict):
@@ -1145,7 +1146,7 @@ class VolumeSummary(TypedDict):
     copies: list[VolumeCopy]
     move: VolumeMoveView | None
     backups: NotRequired[BackupSummary]
-    """Only if it has settings for them."""
+    """Present if the volume has backup settings."""
     former_backups: NotRequired[BackupSummary]
     """Only if it has backups, but no service has their settings any more, as after `raftyard down`."""
     has_standbys: NotRequired[bool]
@@ -1221,7 +1222,7 @@ class VolumeBackups(TypedDict):
     to_restore: NotRequired[str]
     """The backup that a restore selects if it names none."""
     other_choice: NotRequired[str]
-    """One that users may prefer to that: a newer one that is empty or incomplete, or an older, complete one."""
+    """Another backup that users may prefer: a newer one that is empty or incomplete, or an older, complete one."""
     waits_for: NotRequired[str]
     """The volume whose job is using the repository."""
     stuck: NotRequired[str]
@@ -1347,7 +1348,7 @@ class PlanView(TypedDict):
     published_ports: NotRequired[dict[str, list[PublishedPortView]]]
     """The ports after the change, by service."""
     missing_settings: NotRequired[dict[str, Any]]
-    """As after the deployment of the stack."""
+    """What the file would lack after the deployment, as in StackDetail."""
     dangers: NotRequired[list[Danger]]
     warnings: NotRequired[list[StackWarning]]
     """Only for a stack."""
@@ -1492,7 +1493,7 @@ class AwaitedVerdict(TypedDict):
     verdict: RolloutView | DrainView | None
     """The last one of this turn. None if no leader has answered."""
     waited_s: float
-    """In all turns."""
+    """The time waited, over all turns."""
 
 
 class HostView(TypedDict):
@@ -1500,7 +1501,7 @@ class HostView(TypedDict):
 
     id: str
     hostname: str
-    """Of its machine. Only known if it runs real replicas."""
+    """The name of its machine. Only known if it runs real replicas."""
     address: str
     """Where other hosts reach it."""
     reached_at: str
@@ -1536,7 +1537,7 @@ class MachineUsageView(TypedDict):
     memory_mib: int | None
     memory_total_mib: int | None
     disk_free_mib: int | None
-    """Of the disks of the engine and of Raftyard's data, the fuller one."""
+    """The free space on the engine's disk or on the data directory's, whichever is fuller."""
     disk_total_mib: int | None
 
 
@@ -1735,7 +1736,7 @@ class ReceiverView(TypedDict):
 
     name: str
     url: str
-    """Without what could be secret."""
+    """The URL, without the parts that could be secret."""
     waiting: int
     """The number of notifications that have not arrived yet."""
     problem: str
@@ -1795,7 +1796,7 @@ class NodeMachine(TypedDict):
 
     host_id: NotRequired[str]
     hostname: NotRequired[str]
-    """Of its machine. Only known if it runs real replicas."""
+    """The name of its machine. Only known if it runs real replicas."""
 
 
 class NodeDetail(NodeFacts, NodeMachine):

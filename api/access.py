@@ -11,10 +11,10 @@ if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIEnvironment
 
 PREFIX = "raftyard_"
-"""Of tokens with a name, so that programs that search for secrets recognize them."""
+"""The prefix of named tokens, which lets secret scanners recognise them."""
 DEPLOY = "deploy:"
 KEY = "raftyard.caller"
-"""Of the Caller in the WSGI environ of a request."""
+"""The key of the Caller in a request's WSGI environ."""
 ADMIN = "admin"
 """The name of whoever has the server's own token."""
 
@@ -39,10 +39,10 @@ class Tokens(Protocol):
     """The tokens of the cluster. Can be used by any thread."""
 
     def find(self, token: str) -> KnownToken | None:
-        """None if it is not valid. Raises RaftyardError if that is not known yet."""
+        """Look up a token. None if it is not valid. Raises RaftyardError if that is not known yet."""
 
     def proof_keys(self) -> Iterable[str]:
-        """Of all valid tokens (certificate_proof.key_of). Raises RaftyardError if they are not known yet."""
+        """The keys of all valid tokens (certificate_proof.key_of). Raises RaftyardError if they are not known yet."""
 
 
 class Caller(NamedTuple):
@@ -52,7 +52,7 @@ class Caller(NamedTuple):
     name: str = ""
     rights: frozenset[str] = frozenset()
     is_owner: bool = False
-    """They have the server's own token, or it does not require any. They may do everything."""
+    """Whether the caller has the server's own token, or the server requires none. Such a caller may do everything."""
     is_valid: Callable[[], bool] = lambda: True
     """Whether their token is still valid, for responses that continue."""
 
@@ -90,6 +90,6 @@ def new_token() -> str:
 
 
 def caller_of(environ: WSGIEnvironment) -> Caller:
-    """Without the Guard's answer, nothing is allowed."""
+    """Return the caller whom the Guard has identified. Without one, nothing is allowed."""
     caller = environ.get(KEY)
     return caller if isinstance(caller, Caller) else Caller()

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from .field_error import FieldError
 
 MAX_ELECTION_S = 60.0
-"""For how long those who wait for a change accept that there is no leader, before that becomes their error."""
+"""How long a client that waits for a change tolerates a missing leader, before it reports that as the error."""
 
 
 class Problem(Exception):

@@ -108,7 +108,7 @@ class LogMetadata(msgspec.Struct, kw_only=True):
     is_complete: bool = True
     """Whether nothing is missing, apart from the lines before a `tail` that the request has stated."""
     omitted: list[str] = []
-    """Otherwise, what is missing and why."""
+    """If lines are missing: which, and why."""
     has_earlier: bool = False
     """Whether there are lines before the `tail`."""
     has_more: bool = False
@@ -140,7 +140,7 @@ class RequestLine(msgspec.Struct, kw_only=True):
     """499 if the visitor has left before the answer began."""
     duration_ms: int
     size_bytes: int
-    """Of the answer, with its headers."""
+    """The size of the answer, with its headers."""
     stack: str | None
     service: str | None
     replica: str | None

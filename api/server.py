@@ -235,8 +235,8 @@ class _Listener(TcpWSGIServer):  # type: ignore[misc]
                 self.loop.check(channel)
 
     def add_task(self, task: Channel) -> None:
-        """Have a request processed. The loop first does everything else, because another thread cannot run Python code
-        before the loop waits."""
+        """Queue a request for a thread. The loop first does everything else, because another thread cannot run Python
+        code before the loop waits."""
         if self.loop.is_current:
             self.loop.call(lambda: self.task_dispatcher.add_task(task))
         else:

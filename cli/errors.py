@@ -34,7 +34,7 @@ class Failed(click.ClickException):
         self.exit_code = exit_code  # type: ignore[misc]  # click reads it here
 
     def show(self, file: Any = None) -> None:
-        """In the same format as the errors of all other commands."""
+        """Print the error in the same format as the errors of all other commands."""
         echo_wrapped(f"raftyard: {self.format_message()}", err=True)
 
 

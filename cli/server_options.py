@@ -36,7 +36,7 @@ with_clock = click.option(
     "[default: CLOCK, or live].",
 )
 without_clock = click.option("--clock", hidden=True)
-"""For several hosts. They explain that these have no simulated time."""
+"""For commands with several hosts, which explain that these have no simulated time."""
 with_settings = _with(
     click.option("--port", metavar="PORT", help="Port of the API and the dashboard [default: PORT, or 8000]."),
     click.option(

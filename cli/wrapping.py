@@ -10,7 +10,7 @@ import click
 
 MIN_WIDTH = 40
 _COMMAND = re.compile(r"`[^`]{1,300}`|(?:^|(?<=[: ] ))(?:sudo|raftyard|docker) .*")
-"""In backticks, or from a colon or an indentation to the end of the line."""
+"""Matches a command in backticks, or from a colon or an indentation to the end of the line."""
 
 
 def terminal_width(*, err: bool = False) -> int | None:

@@ -1,4 +1,4 @@
-"""Whose memory has run out when a replica was killed, and the first line of its stored reason that says so."""
+"""Records whether a killed replica or its host ran out of memory, in the first line of the replica's stored reason."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from .leading_node import LeadingNode
 from .term import Term
 
 MAX_UNREPORTED = 16
-"""After this many entries, the state is told which events it no longer has to keep."""
+"""After this many entries, the leader lets the state drop the events that have been reported."""
 
 
 class ControlLoop:
@@ -31,7 +31,7 @@ class ControlLoop:
         self._proposal = 0
         """The `ref` of the proposal in progress, or 0."""
         self._proposal_index: int | None = None
-        """Its last entry, once Raft has accepted it."""
+        """The index of the proposal's last entry, once Raft has accepted it."""
         self._logged_index = 0
 
     def start(self) -> None:

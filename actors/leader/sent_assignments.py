@@ -1,4 +1,4 @@
-"""Which assignments each node has received and confirmed, in columns."""
+"""Records which assignments each node has received and confirmed, in columns."""
 
 from __future__ import annotations
 

@@ -46,7 +46,7 @@ class Term:
         return self.leader.context.wall_ns() // NS_PER_MS
 
     def assign_again(self, *nodes: str) -> None:
-        """Have the next round send these nodes their assignments and jobs. Each node answers with a report."""
+        """Make the next round send these nodes their assignments and jobs. Each node answers with a report."""
         for node in nodes:
             number = self.leader.state.node_table().number(node)
             if number is not None:

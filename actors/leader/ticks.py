@@ -13,7 +13,7 @@ TICKS_PER_S = 10
 """Every tenth tick takes place even at rest. Whatever is done once per second happens in these."""
 DOZES_AFTER_S = 15.0
 _DOZING_TICKS = 2 * TICKS_PER_S
-"""After that time without news, a cluster with real replicas only has every other one of them."""
+"""After this time without news, a cluster with real replicas skips every other tick."""
 _CALM = 20
 """The number of ticks after the last news before any is left out."""
 _TICK_NS = TICK_MS * NS_PER_MS

@@ -73,17 +73,17 @@ class LeaderView(Message, frozen=True, kw_only=True, gc=False):
     draining: tuple[str, ...] = ()
     drained: tuple[str, ...] = ()
     hosts: Hosts = Hosts()
-    """In cluster 0."""
+    """The hosts. Only cluster 0 has them."""
     rules: int = 0
     """The log rules in effect (`commands.RULES`)."""
     version: int = 0
-    """Of the cluster, as in ClusterSpec. 0: not specified."""
+    """The cluster's version, as in ClusterSpec, or 0 if it is not specified."""
     last_service: int | None = None
     """The number of the newest service that the leader knows, including removed ones."""
     down: tuple[str, ...] = ()
     """The nodes that do not respond."""
     tokens: tuple[TokenRecord, ...] = ()
-    """In cluster 0."""
+    """The access tokens. Only cluster 0 has them."""
     sites: tuple[Site, ...] = ()
     """The domains of its services."""
     certificates: tuple[str, ...] = ()
@@ -97,7 +97,7 @@ class LeaderView(Message, frozen=True, kw_only=True, gc=False):
     backup_pause_ms: tuple[int, int] | None = None
     """In cluster 0: a backup of the state is due outside of these two times, in ms since 1970."""
     dns: DnsState = DnsState()
-    """In cluster 0, without credentials."""
+    """The DNS settings, without credentials. Only cluster 0 has them."""
     port_claims: tuple[PortClaim, ...] = ()
 
 

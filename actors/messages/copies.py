@@ -31,7 +31,7 @@ class ReceiveVolume(Message, frozen=True, kw_only=True, gc=False):
     session: int
     taken: int
     volume: str = ""
-    """As the cluster calls it."""
+    """The volume's name in the cluster."""
 
 
 class VolumeChunk(Message, frozen=True, kw_only=True, gc=False):

@@ -35,7 +35,7 @@ class HostMoved(Message, frozen=True, kw_only=True, gc=False):
     version: str = ""
     rules: int = 1
     copy_at: str = ""
-    """If given, it has not moved, but another process with its identity runs at this address."""
+    """If given, the host has not moved, but another process with its identity runs at this address."""
 
 
 class ShareRoutes(Message, frozen=True, kw_only=True, gc=False):

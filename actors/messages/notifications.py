@@ -19,7 +19,7 @@ class Deliver(Message, frozen=True, kw_only=True, gc=False):
     """Whether it is good news."""
     json: bytes = b"{}"
     is_heartbeat: bool = False
-    """Only request the URL."""
+    """Whether to request the URL without sending a message."""
 
 
 class AskReceivers(Message, frozen=True, kw_only=True, gc=False):

@@ -35,7 +35,7 @@ class LeaseRenewed(Message, frozen=True, kw_only=True, gc=False):
 
     request: RenewLease
     counts_stalls: bool = False
-    """After its server was frozen, it waits as long as after a start. Older versions do not."""
+    """Whether the sender waits as long after its server was frozen as after a start. Older versions do not."""
 
 
 class OfferSnapshot(Message, frozen=True, kw_only=True, gc=False):

@@ -29,7 +29,7 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     backup, check, list, restore: see `state/tables/volume_backups.py`. prepare: run `backup.before`. expect: the engine
     has had this volume, so replicas do not start while it is missing. Only a directory has a status."""
     volume: str
-    """As the cluster calls it."""
+    """The volume's name in the cluster."""
     round: int = 1
     to_node: str = ""
     to_host: str = ""
@@ -52,7 +52,7 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     move: int = 0
     """The ID of the copy to discard."""
     identity: str = ""
-    """Of the directory to expect. Empty until the engine has reported it."""
+    """The identity that the directory should have. Empty until the engine has reported it."""
     needs_volume: bool = False
     """A restore waits if the volume does not exist, because the leader would not have it deleted after a failure."""
     is_cancelled: bool = False
@@ -100,7 +100,7 @@ class VolumeJobStatus(Message, frozen=True, kw_only=True, gc=False):
     is_interrupted: bool = False
     """Raftyard has restarted at one end of a copy, so that it has to begin again."""
     fingerprint: str | None = None
-    """Of a directory that was examined. Empty if it has no data."""
+    """The fingerprint of an examined directory. Empty if it has no data."""
     unlisted: int = 0
     """The number of older backups that `snapshots` omits."""
     ssh_key: SshKey | None = None
@@ -328,7 +328,7 @@ class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):
 
 
 ALL_LINES = 10**18
-"""As a `tail`: no limit."""
+"""The `tail` that sets no limit."""
 MAX_SHORT_TAIL = 10_000
 """The most lines of a replica that are held in memory at once."""
 

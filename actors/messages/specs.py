@@ -58,7 +58,7 @@ class Author(Message, frozen=True, kw_only=True, gc=False):
     stacks: tuple[str, ...] | None = None
     """The only stacks of this cluster that they may change. None: they may change everything."""
     reads_all: bool = True
-    """Otherwise, they may only see these stacks."""
+    """If false, the author may only see their own `stacks`."""
 
 
 NOBODY = Author()

@@ -8,7 +8,7 @@ from __future__ import annotations
 from .specs import Message
 
 MAX_UPLOAD_BYTES = 20 << 30
-"""Of the layers that one upload sends, without compression."""
+"""The limit for the layers that one upload sends, without compression."""
 MAX_LAYERS = 256
 LOAD_WAIT_S = 15.0
 """How long the answer to the last part waits for the engine."""

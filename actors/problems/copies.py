@@ -101,7 +101,8 @@ def _list_weaknesses(volumes: VolumeTable, condition: PoolCondition) -> Iterator
 
 
 def _explain_no_takeover(volumes: VolumeTable, condition: PoolCondition, current: list[Copy]) -> ProblemView:
-    """It is only a notice during planned work, and for a minute if it may pass by itself."""
+    """Explain why a stack would not fail over. This is only a notice during planned work, and during the first minute
+    if it may pass by itself."""
     facts, pool, nodes = condition.facts, condition.pool, volumes.nodes
     engines = [copy.engine for copy in current]
     is_closed = not nodes.count(nodes.using(*engines) & nodes.open)

@@ -11,7 +11,7 @@ from .words import are, counted, some, span
 
 MOST_SHOWN = 100
 _UNPROTECTED = ("no-takeover", "first-copy")
-"""Even while these are only notices, not all is well."""
+"""While one of these problems exists, the status does not say that all is well, even if it is only a notice."""
 
 
 class Activity(TypedDict):

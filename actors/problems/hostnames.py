@@ -38,7 +38,8 @@ class Hostnames:
         return labelled(node, self._nodes.get(node, ""))
 
     def in_problem(self, problem: ProblemView) -> ProblemView:
-        """Only its sentence changes. The reason may quote commands, or the output of a replica."""
+        """Put the names of hosts into a problem's sentence. Its reason stays as it is, because it may quote commands or
+        a replica's output."""
         return problem | {"sentence": self.in_sentence(problem["sentence"], problem.get("nodes", ()))}
 
     def in_sentence(self, text: str, nodes: Collection[str] = ()) -> str:

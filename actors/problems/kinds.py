@@ -1074,7 +1074,7 @@ def by_severity(problems: list[ProblemView]) -> list[ProblemView]:
 
 
 def _quoted(value: object) -> str:
-    """For the shell. Several values are several words."""
+    """Quote a value for the shell. A tuple becomes several words."""
     return " ".join([quote(str(item)) for item in (value if isinstance(value, tuple) else (value,))])
 
 

@@ -13,7 +13,7 @@ from ..state.values.notifications import GRADES, Notifying, ToldProblem, divide_
 
 LASTS_S = 60.0
 NOTIFIED_S = 2 * LASTS_S
-"""For how long an event is shown as a problem, so that it is notified."""
+"""How long an event is shown as a problem, so that a notification is sent for it."""
 REMEMBERED_S = 3_600.0
 """The longest time for which a problem must be gone until it is over."""
 GAP_S = 25.0

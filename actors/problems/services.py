@@ -73,13 +73,13 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     given_up: int = 0
     version: int = 1
     release: int = 0
-    """In a stack, after an update was paused: the release that has brought it."""
+    """After an update in a stack was paused: the release that began it."""
     is_superseded: bool = False
     """Whether its stack has had another release since its update was rolled back."""
     update: str = ""
     """The state of the last update."""
     update_message: str = ""
-    """As it is stored."""
+    """The update's message, as it is stored."""
     previous_ran: bool = True
     """Whether a rollback would lead to a version that was running."""
     overlaps_by_default: bool = False
@@ -98,7 +98,7 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     notice: Cause | None = None
     """What a node reports about one of its replicas."""
     loop: Loop | None = None
-    """Of replicas that keep ending."""
+    """Set if replicas keep ending."""
     attempts: int = 0
     """How often the replica of that loop has ended in a row, as `ps` counts. The loop only has its last ends."""
     exit: Exit | None = None

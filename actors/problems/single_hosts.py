@@ -49,7 +49,8 @@ def single_host_note(services: Iterable[Mapping[str, Any]]) -> ProblemView | Non
 
 
 def _why(service: Mapping[str, Any]) -> _Dependence | None:
-    """None if other replicas would continue, or the service is not meant to run all the time."""
+    """Say why a service depends on a single host. None if other replicas would continue, or if it is not meant to run
+    all the time."""
     replicas = service["replicas"]
     if service["mode"] != "replicated" or not replicas or service.get("runtime") == "simulated":
         return None

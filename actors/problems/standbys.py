@@ -41,7 +41,7 @@ def upgrade_problem(upgrade: Upgrade) -> ProblemView:
 
 
 def _no_primary(database: Condition) -> ProblemView | None:
-    """None while it starts."""
+    """Report a database without a primary, unless it is still starting."""
     members, name = database.members, database.service
     away = [member for member in members if member.activity in ("unreachable", "waiting")]
     founder = None if database.founder is None else members[database.founder]
@@ -81,7 +81,8 @@ def _what_helps(database: Condition, away: Sequence[Member], left: Sequence[Memb
 
 
 def _missing_standbys(database: Condition) -> ProblemView | None:
-    """Without a primary, only what will not pass by itself is worth a second problem."""
+    """Report missing standbys. If the primary is missing too, only causes that will not pass by themselves are worth a
+    second problem."""
     name, missing = database.service, database.missing_standbys
     blocked = [member for member in missing if member.trouble in ("foreign", "copy")]
     homeless = [member for member in missing if member.activity == "waiting" and member.node is None]

@@ -211,8 +211,8 @@ class _Preemption:
         return chosen
 
     def _look_at(self, nodes: Ints) -> None:
-        """Only consider these nodes, otherwise a plan for a large cluster would take too long. GPUs are selected
-        among all nodes."""
+        """Restrict the search to these nodes, because a plan for a large cluster would otherwise take too long. GPUs
+        are selected among all nodes."""
         room = self._open_room()
         self._place = {node: node if self.target.needs.gpus else at for at, node in enumerate(nodes.tolist())}
         self._room = room if self.target.needs.gpus else room.at(nodes)

@@ -11,8 +11,8 @@ class Restraint(msgspec.Struct, frozen=True, kw_only=True):
     silent: tuple[str, ...] = ()
     """Nodes that do not answer, but are not down yet. They get no replicas."""
     in_doubt: tuple[str, ...] = ()
-    """These, and other nodes whose replicas may have ended unnoticed. A service with a replica there stops none,
-    because the others may be all that it has left."""
+    """The nodes above, and other nodes whose replicas may have ended unnoticed. A service with a replica there stops
+    none, because the others may be all that it has left."""
     awaited: tuple[tuple[str, str], ...] = ()
     """(service, node) where the node is down, but the lost replicas of the service are not replaced yet."""
     moving: tuple[str, ...] = ()

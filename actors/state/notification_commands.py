@@ -30,14 +30,14 @@ MOST_WAITING = 50
 """The maximum number of notifications that somebody has not got yet. After that, the oldest is dropped."""
 RETURNS_MS = 3_600_000
 LONGEST_CALM_S = 3_600
-"""If a problem comes back within an hour, it must be gone for twice as long as the last time, up to this. So people are
-told a few times of what comes and goes, and not all night."""
+"""If a problem comes back within an hour, it must be gone for twice as long as the last time, up to this limit. So a
+problem that comes and goes causes a few notifications, instead of a whole night of them."""
 EXPLAINED = 10
 """The maximum number of problems in a notification that have their reason and output."""
 
 
 def add_receiver(tables: ClusterTables, change: Change, command: c.AddReceiver) -> Outcome:
-    """It is told of problems from now on."""
+    """Add a receiver, which is notified of problems from now on."""
     known = tables.notifying.receivers
     if any(known_receiver.name == command.name for known_receiver in known):
         raise Refused("exists", f"there is already a receiver {command.name}; remove it, or choose another name")
@@ -51,7 +51,8 @@ def add_receiver(tables: ClusterTables, change: Change, command: c.AddReceiver) 
 
 
 def remove_receiver(tables: ClusterTables, change: Change, command: c.RemoveReceiver) -> Outcome:
-    """After the last one, nothing is remembered: the next one is told of all problems that there are."""
+    """Remove a receiver. Removing the last one also forgets what was reported, so the next receiver learns of all
+    current problems."""
     notifying = tables.notifying
     rest = tuple([receiver for receiver in notifying.receivers if receiver.name != command.name])
     if rest == notifying.receivers:

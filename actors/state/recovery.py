@@ -85,7 +85,7 @@ def keep_one_host(
 
 
 def prepare_new_machine(state: ClusterState, now_ms: int, *, is_trial: bool) -> None:
-    """Have the remaining nodes restore all volumes, and start all services in the order of their dependencies."""
+    """Make the remaining nodes restore all volumes, and start all services in the order of their dependencies."""
     tables, change = state._tables, Change(state.applied_index, now_ms, "", False, state.rules)
     for node in tables.nodes.present():
         usable = msgspec.structs.replace(node, status="ready", availability="active", health="healthy", displaced=())

@@ -162,8 +162,8 @@ class Rules(IntEnum):
     IMAGES_ARE_UPLOADED = 16
     """Hosts accept the images that clients upload through other hosts (`frontdoor/images/uploads.py`)."""
     RELEASES_HAVE_CANARIES = 16
-    """Such stacks have other defaults for updates, so a spec records whether it states the usual ones
-    (`specs/older_updates/update_defaults.py`)."""
+    """Stacks that are like Compose's have other defaults for updates, so a spec records whether it states the usual
+    ones (`specs/older_updates/update_defaults.py`)."""
     UNDONE_JOBS_RUN_AGAIN = 16
     """A job that services depend on runs again if its data has gone back in time (`volumes/undone_jobs.py`)."""
     NOTES_ARE_RECORDED = 16

@@ -8,7 +8,7 @@ from .tables.services import Service
 from .views import Address, View, not_created_yet, service_view
 
 FEW = 100
-"""For this many services, counting the replicas of each is faster than counting all at once."""
+"""Up to this many services, counting the replicas of each is faster than counting all at once."""
 
 _Shown = tuple[tuple[object, ...], QueuedCall | None, str, View]
 """Its surroundings, the newest call for it with its status, and the view."""

@@ -10,7 +10,7 @@ from .exchange import HttpRequest, connection_for, exchange
 
 
 class KeptConnections:
-    """One connection for each thread. The server may close it at any time, so every request may be sent twice."""
+    """Keeps one connection for each thread. The server may close it at any time, so every request may be sent twice."""
 
     def __init__(self) -> None:
         self._own = threading.local()

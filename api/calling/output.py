@@ -96,7 +96,8 @@ class CommandResult(TypedDict):
 
 
 class OutputVerbs(HttpClient):
-    """With `follow=True`, each verb returns a generator for `for` or `async for`. Close it to stop following."""
+    """The verbs that read output. With `follow=True`, each returns a generator for `for` or `async for`. Close it to
+    stop following."""
 
     # -- logs
 

@@ -106,7 +106,7 @@ class Relay:
             connection.end.shutdown(socket.SHUT_RDWR)
 
     def _send(self, number: int, kind: int, data: bytes = b"") -> None:
-        """If this fails, the other end has gone, which `run` notices."""
+        """Send a frame. If that fails, the other end has gone, which `run` notices."""
         with self._writing, suppress(OSError, ValueError):
             self._writer.write(_HEAD.pack(number, kind, len(data)) + data)
             self._writer.flush()

@@ -40,7 +40,7 @@ class _Destination(NamedTuple):
 
 
 class SshTunnel:
-    """One login, which ends with this program. `server_url` is how the other machine reaches its server."""
+    """A single SSH login, which ends with this program. `server_url` is how the other machine reaches its server."""
 
     def __init__(self, url: str) -> None:
         """Raises SshFailed or InvalidRequest."""

@@ -93,7 +93,7 @@ def proven_certificate(url: str, token: str | None, timeout_s: float) -> bytes:
 
 
 def only(certificate: bytes) -> ssl.SSLContext:
-    """For connections to the server with this certificate, whatever its name is there."""
+    """Create a context that only trusts the server with this certificate, whatever name the certificate has."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.load_verify_locations(cadata=certificate)

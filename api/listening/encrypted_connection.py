@@ -58,7 +58,8 @@ class EncryptedSocket:
         return data
 
     def send(self, data: bytes) -> int:
-        """At most one record, because OpenSSL wants the same data again if the system does not take all of it."""
+        """Send at most one TLS record, because OpenSSL wants the same data again if the system does not take all of
+        it."""
         if not data:
             return 0
         with self._lock:

@@ -66,7 +66,7 @@ def add_page(app: falcon.App[Request, Response], mode: PageMode, *, needs_token:
 def page_files(
     files: Mapping[str, Path], mode: PageMode, policy: str, *, needs_token: bool = False
 ) -> dict[str, PageFile]:
-    """These files as browsers get them, by name."""
+    """Prepare these files for browsers, by name."""
     settings = f'data-mode="{mode}" data-token="{"required" if needs_token else ""}"'.encode()
     return {name: PageFile(file, settings, policy) for name, file in files.items()}
 
@@ -124,7 +124,7 @@ class PageFiles:
         self._files = contents
 
     def on_get(self, req: Request, resp: Response, name: str = "index.html") -> None:
-        """One file."""
+        """Serve one file."""
         if name not in self._files:
             raise NotFound(f"the page has no file {name}", "open / in a browser")
         self._files[name].send(req, resp)

@@ -141,8 +141,8 @@ class LogStream(Watcher):
         self._found: LogLines | Problem | None = None
 
     def __iter__(self) -> Iterator[bytes]:
-        """Another web server does not say how much its client has read, so its own thread asks for the pages of
-        the existing lines."""
+        """Yield the output for another web server. Such a server does not say how much its client has read, so its own
+        thread requests the pages of the existing lines."""
         reading = self._reading
         first, self._unsent = self._unsent, b""
         try:
@@ -158,7 +158,7 @@ class LogStream(Watcher):
             yield from super().__iter__()
 
     def closed(self) -> None:
-        """Also let the engines close the logs that nobody will read."""
+        """Let the engines close the logs that nobody will read any more."""
         super().closed()
         reading = self._reading
         if not reading.is_over and reading.query.step == "continue":

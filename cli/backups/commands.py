@@ -67,7 +67,7 @@ def backup(
 
 
 def _point_out_bare_name(file: str) -> None:
-    """Such a word may have been meant as a verb, or as a volume."""
+    """Point out that a bare word is taken as a file, because it may have been meant as a verb or a volume."""
     if re.fullmatch(r"[\w-]+", file):
         meant = {"now": "--now", "show": "--show", "list": "--show", "stop": "--stop"}.get(file)
         other = f"did you mean `raftyard backup {meant}`?"

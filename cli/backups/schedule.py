@@ -39,7 +39,7 @@ def manage_backups(action: str, to: str, schedule: str, *, reads_stdin: bool) ->
 
 
 def _begin_backups(client: Client, to: str, schedule: str, password: str) -> ClusterBackupView:
-    """Only ask for a password that the server does not know."""
+    """Schedule the backups. A password is only asked for if the server does not know it."""
     request = requests.ScheduleClusterBackups(to=to, schedule=schedule, password=password, env=storage_variables(to))
     try:
         return client.send(request)

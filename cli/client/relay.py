@@ -48,7 +48,8 @@ def relay() -> None:
 
 
 def _continue_as_root() -> None:
-    """Only root can read the token of an installed server. Returns if sudo needs a password, or refuses."""
+    """Run the command again with sudo, because only root can read an installed server's token. Returns if sudo needs a
+    password, or refuses."""
     if os.geteuid() == 0 or not shutil.which("sudo"):
         return
     as_root = ["sudo", "-n", str(COMMAND), "relay"]

@@ -109,7 +109,7 @@ def _target(port: dict[str, Any]) -> int:
 
 
 def _number(port: dict[str, Any]) -> tuple[int, int, str]:
-    """Which port is published. Free ones are told apart by their targets."""
+    """Identify a published port. Ports without a fixed number are told apart by their targets."""
     return port["published"], 0 if port["published"] else _target(port), port.get("protocol", "tcp")
 
 

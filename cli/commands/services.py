@@ -155,7 +155,7 @@ service.add_alias(scale)
 
 
 def _explain_order(context: click.Context, parameter: click.Parameter, name: str | None) -> None:
-    """As with Docker, the image would follow."""
+    """Explain the order of the arguments to users who expect the image to follow, as with Docker."""
     if name is not None:
         raise click.UsageError(f"the name comes first: raftyard service create {name} --image IMAGE", context)
 

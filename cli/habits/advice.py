@@ -75,7 +75,7 @@ COMMANDS = {
         "prune": "`raftyard volume list` shows what is unused; delete it with `raftyard volume remove VOLUME`",
     },
 }
-"""For commands that do not exist, by their group."""
+"""Advice for commands that do not exist, by their group."""
 
 SYNONYMS = (("add", "create", "new"), ("remove", "delete", "destroy", "revoke"), ("inspect", "describe", "get"))
 """A group has at most one verb of each of these."""
@@ -141,7 +141,7 @@ OPTIONS = {
     "token create": {"--json": "it only prints the token, so scripts can use its output as it is"},
     "backup": {"--json": "scripts can read the same facts over REST, with GET /backup"},
 }
-"""For options that a command does not have."""
+"""Advice for options that a command does not have."""
 
 VALUES = {
     "up": {"--pull": "write `raftyard up --pull always`; without it, only missing images are pulled"},
@@ -149,7 +149,7 @@ VALUES = {
     "exec": {"--interactive": "to ignore standard input, use -n"},
     "restore": {"file": "this restores a whole cluster; for a volume, use `raftyard volume restore VOLUME`"},
 }
-"""For wrong values of options and arguments."""
+"""Advice for wrong values of options and arguments."""
 
 ARGUMENTS = {
     "down": "it removes a whole project, as in `raftyard down -p STACK`\n  "
@@ -162,4 +162,4 @@ ARGUMENTS = {
     "service update": "write changes as options, as in `raftyard service update SERVICE --image IMAGE`",
     "stack deploy": "its arguments are [FILE] NAME, and --pull takes no value",
 }
-"""For more arguments than a command takes."""
+"""Advice for commands that get too many arguments."""

@@ -27,7 +27,7 @@ from ..system_command import SEARCHED, run
 from .dependencies import install_packages, offered_version
 
 PACKAGES = ("docker-compose-plugin", "docker-compose-v2", "docker-compose")
-"""Its names at Docker, in Ubuntu, and in Debian and Fedora."""
+"""The names of Compose's package at Docker, in Ubuntu, and in Debian and Fedora."""
 RELEASE = f"https://github.com/docker/compose/releases/download/v{PINNED}"
 MAX_DOWNLOAD_BYTES = 256 << 20
 _SILENCE_S = 20.0

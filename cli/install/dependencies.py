@@ -100,7 +100,7 @@ def look_for_dependencies(settings: Settings) -> list[Found]:
 
 
 def described(found: Sequence[Found]) -> Iterator[str]:
-    """One line for all that are fine, and one for each of the others."""
+    """Describe the programs: one line for all that are fine, and one for each of the others."""
     fine = [program for program in found if program.version is not None and not program.is_too_old]
     if fine:
         yield f"found: {', '.join([f'{program.dependency.name} {program.version}'.strip() for program in fine])}"

@@ -38,7 +38,7 @@ def _as_comment(lines: str) -> str:
 
 
 def _read_by_systemd(text: str) -> dict[str, str]:
-    """As described under `EnvironmentFile=` in systemd.exec(5)."""
+    """Parse the text as systemd does: see `EnvironmentFile=` in systemd.exec(5)."""
     found = {}
     for line in _LINE.finditer(text):
         name = (line["name"] or "").strip()

@@ -24,9 +24,9 @@ from ..system_command import run, succeeds
 from .dependencies import has_docker, has_podman
 
 SYSTEMD = Path("/run/systemd/system")
-"""It exists if systemd has started this machine."""
+"""This folder exists if systemd has started the machine."""
 START_S = 600.0
-"""For a very slow machine. A server that fails is noticed at once."""
+"""Long enough for a very slow machine. A server that fails is noticed at once."""
 JOINED_S = 120.0
 ANSWER_S = 30.0
 MAX_ERROR_LINES = 12
@@ -92,7 +92,7 @@ def has_engine() -> bool:
 
 
 def start_service() -> bool:
-    """Have systemd start the server, now and with the machine, and wait until it answers. Returns whether it was
+    """Start the server with systemd, now and at each boot, and wait until it answers. Returns whether it was
     started or restarted. Raises Failed."""
     template = files(__package__).joinpath(_SERVICE).read_text(encoding="utf-8")
     text = Template(template).substitute(
@@ -156,7 +156,7 @@ def _read_property(name: str) -> int:
 
 
 def wait_until_joined() -> None:
-    """Until this host has a node, for which the others have to reach it. Raises Failed."""
+    """Wait until this host has a node, which requires that the other hosts reach it. Raises Failed."""
     if not wait_until(_has_joined, JOINED_S):
         raise Failed(
             "this host was admitted, but does not hear from the others; open the ports above, and it joins "

@@ -45,7 +45,7 @@ def prepare_program() -> Path:
 
 
 def install_program() -> None:
-    """Have the service use the running version from its next start."""
+    """Make the service use the running version from its next start."""
     target = prepare_program()
     make_folder(SCRIPTS)
     SCRIPTS.chmod(0o755)

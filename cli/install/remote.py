@@ -45,7 +45,7 @@ def install_there(destination: str, options: Iterable[str], files: Mapping[str, 
 
 
 def prepare_there(destination: str) -> None:
-    """Only install the program, without using it yet. Raises Failed."""
+    """Install the program on another machine, without using it yet. Raises Failed."""
     _run_there(destination, ["prepare"], {})
 
 

@@ -77,6 +77,6 @@ def remove_installation(*, delete_data: bool) -> None:
 
 
 def _delete_user() -> None:
-    """Its last processes may need a moment to end."""
+    """Delete the server's user, whose last processes may need a moment to end."""
     if not wait_until(lambda: not succeeds("id", USER) or succeeds("userdel", USER), END_S):
         run("userdel", USER)  # Says what is wrong.

@@ -65,7 +65,8 @@ def _is_read_by_systemd() -> bool:
 
 
 def cipher_of(settings: Settings) -> Cipher | None:
-    """Also creates a missing KEY_FILE, because the server may not write beside its settings. Raises Invalid."""
+    """Return the cipher for the settings. A missing KEY_FILE is created here, because the server may not write beside
+    its settings. Raises Invalid."""
     try:
         return open_cipher(settings.key_file, DATA, click.echo)
     except KeyUnusable as error:

@@ -117,7 +117,7 @@ def _is_same_problem(old: ProblemView, new: ProblemView) -> bool:
 
 
 def _wait_until_well(client: Client, host: Answer, before: list[ProblemView]) -> None:
-    """Until the host runs this version, and there are no new problems. Raises Failed."""
+    """Wait until the host runs this version, and there are no new problems. Raises Failed."""
     new: list[ProblemView] = []
 
     def is_well() -> bool:

@@ -9,7 +9,7 @@ from raftyard.api.client import Client
 
 MAX_SERVICES = 10
 MAX_REPLICAS = 3
-"""For each service. The others usually have the same reason."""
+"""The limit for each service. Its other replicas usually have the same reason."""
 
 
 def describe_late_replicas(client: Client, services: Sequence[str]) -> Iterator[str]:

@@ -55,7 +55,7 @@ class LogSummary:
         self.count = 0
         self.replicas = 0
         self._is_printed: dict[str, bool] = {}
-        """For each omission."""
+        """Whether each omission has been printed."""
 
     def read(self, pages: Iterable[Answer]) -> Iterator[list[Answer]]:
         """Yield the lines of each page, and add its metadata."""

@@ -15,7 +15,7 @@ class _ReplicaTable(Table[Answer]):
     """On a terminal, reasons and further ports follow below their replica. Other programs get one line for each."""
 
     def names(self, rows: Iterable[Answer]) -> list[str]:
-        """Only replicas that have a task, because scripts run commands in them."""
+        """List the replicas that have a task, because scripts run commands in them."""
         return [row["name"] for row in rows if "task" in row]
 
     def lines(self, rows: Iterable[Answer], *, is_wide: bool = False, width: int | None = None) -> list[str]:

@@ -132,7 +132,7 @@ def _lacks_replicas(service: ServiceSummary, before: dict[str, int]) -> bool:
 
 
 def _restoring(shown: Answer) -> str:
-    """Which backup that is. Older servers do not say."""
+    """Say which backup is being restored. Older servers do not report it."""
     id = shown.get("restored_from")
     return f"restoring {shown['name']}" + (f" from {_describe_backup(shown, id)}" if id else "")
 

@@ -21,9 +21,9 @@ from ..output.event_sentences import Line, has_sentence, sentences
 
 WINDOW_S = 60.0
 MAX_LINES = {"changes": 1_000, "problems": 200, "decisions": 200, "activity": 200}
-"""In one window, for each section of the history."""
+"""The limits for one window, for each section of the history."""
 MAX_REPEATS = 10
-"""In one window, of lines of one kind about the same subject. Changes are exempt."""
+"""The limit in one window for lines of one kind about the same subject. Changes are exempt."""
 MAX_LINE = 1_000
 GATHER_S = 0.1
 """Events that happen together share a line."""

@@ -41,7 +41,7 @@ class _Processes:
         self._stop = StopRequest()
 
     def run(self) -> None:
-        """Until SIGTERM or Ctrl-C."""
+        """Run the processes until SIGTERM or Ctrl-C."""
         try:
             for number in range(self._settings.nodes):
                 if self._stop.has_arrived:
@@ -55,7 +55,7 @@ class _Processes:
                 process.wait()
 
     def _start(self, number: int) -> None:
-        """One after the other when they are new, so that each gets the next name."""
+        """Start a process. New ones start one after the other, so that each gets the next name."""
         folder = self._data / f"host-{number}"
         is_new = not (folder / "hosts.json").exists()
         words = ["serve"]

@@ -1,5 +1,5 @@
-"""Which commands a token may send that can only deploy certain stacks. What they change is judged when they are
-applied (`state/access/ownership.py`)."""
+"""Decides which commands a token may send if it can only deploy certain stacks. What these commands change is judged
+when they are applied (`state/access/ownership.py`)."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ class Directory:
         self.link_policies = home.link_policies
         """The policies that were set for links that start on this host. They outlive the front door as well."""
         self.hostnames: dict[str, str] = {}
-        """As in the leader's last view."""
+        """The names of hosts, from the leader's last view."""
 
     def address_of(self, node: str) -> str:
         """The address by which users know a node, or its name if it has left."""
@@ -41,7 +41,7 @@ class Directory:
         return self.hostnames.get("" if host == self.hosts.hosts.founder else host, "")
 
     def machine_of_node(self, spec: NodeSpec) -> NodeMachine:
-        """Empty if there is only one host."""
+        """Describe the machine of a node. Empty if there is only one host."""
         host = self.hosts.host_of(spec)
         machine: NodeMachine = {"host_id": host} if self.hosts.hosts.all else {}
         if machine and (hostname := self.hostname_of(host)):

@@ -50,7 +50,7 @@ def names_of_machine(directory: Directory, text: str) -> tuple[str, ...]:
 
 
 def hostnames_in(directory: Directory) -> Hostnames:
-    """For sentences about this cluster."""
+    """Collect the names by which sentences about this cluster call its hosts."""
     table = directory.hosts
     names = distinct({host.id: directory.hostname_of(host.id) for host in table.hosts.all})
     if not names:

@@ -45,7 +45,7 @@ class Archive(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ClusterBackupSchedule(Part):
-    """Only cluster 0 has this part."""
+    """Starts the scheduled backups of the cluster. Only cluster 0 has this part."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)

@@ -97,8 +97,8 @@ class ClusterPorts:
                 self._ports.close(spec.host, spec.port)
 
     def find(self, home: Home) -> None:
-        """Another host may have selected the addresses of the nodes here. The ports may be in use, and this host may
-        call itself otherwise."""
+        """Find ports for this host's nodes. Another host may have selected their addresses, so the ports may be in use,
+        and this host may have another name for itself."""
         ports = NodePorts(home.spec.cluster, self._ports)
         for spec in tuple(home.nodes.values()):
             if self._ports is None or spec.port is None:

@@ -48,7 +48,7 @@ class OrchestratorSettings(msgspec.Struct, frozen=True, kw_only=True):
     host: str = "localhost"
     port: int | None = None
     first_port: int | None = None
-    """Of the first node, if that is not the next one."""
+    """The first node's port, if it is not the port after the server's."""
     ports: Any = None
     raft: RaftConfig = RaftConfig()
     link: LinkPolicy = LinkPolicy()
@@ -79,7 +79,7 @@ class OrchestratorSettings(msgspec.Struct, frozen=True, kw_only=True):
     machine: Machine = Machine()
     """The name and the platform of this machine, for constraints and placeholders."""
     hosts: HostTable | None = None
-    """Which other hosts there are; None: this process is the only one."""
+    """The other hosts, or None if this process is the only one."""
     tokens: TokenTable | None = None
     """Where REST finds out which tokens are valid."""
     plain_http: bool = False

@@ -15,7 +15,7 @@ COPY_S = 20.0
 
 
 class StateCopies(Part):
-    """Only hosts that vote have the right to copy the state."""
+    """Hands out copies of the state for backups. Only hosts that vote may request them."""
 
     @handles(CopyState)
     def copy(self, request: CopyState) -> Promise:

@@ -18,7 +18,7 @@ from .base import DnsBase, Recurring
 
 READ_S, EDITED_S, FOLLOWER_READ_S = 300.0, 60.0, 3_600.0
 CONFIRM_S = 30.0
-"""When the zone is read again after a change or an election, because a former leader's change may arrive late."""
+"""How soon the zone is read again after a change or an election, because a former leader's change may arrive late."""
 WRITE_TEST_S = 86_400.0
 BACKOFF = Backoff(first_s=(2.0,), longest_s=60.0)
 

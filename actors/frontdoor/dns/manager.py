@@ -39,7 +39,8 @@ class ProbeReport(TypedDict):
 
 
 class DnsManager:
-    """Without zones, it has no timer, and only follows the views of the leader."""
+    """Keeps the records of managed DNS zones up to date. Without zones, it has no timer, and only follows the leader's
+    views."""
 
     def __init__(self, shared: PartContext, world: DnsWorld, view: LeaderView) -> None:
         self.base = DnsBase(shared, world, view)

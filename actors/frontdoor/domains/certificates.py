@@ -64,7 +64,7 @@ class Certificates(Part):
 
     @handles(NewCertificates)
     def store(self, message: NewCertificates) -> None:
-        """This host has obtained some."""
+        """Store the certificates that this host has obtained."""
         for certificate, replaces in message.certificates:
             command = commands.StoreCertificate(certificate=certificate, replaces=replaces)
             self._sender.change(command, NOBODY)

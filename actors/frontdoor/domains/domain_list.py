@@ -85,7 +85,7 @@ class DomainLists(Part):
 
 
 def _state(site: Site, running: int, report: DomainReport, problems: list[ProblemView]) -> tuple[State, str]:
-    """With the reason, unless it answers."""
+    """Determine the state of a domain, and the reason if it does not answer."""
     name = f"{site.domain}{site.path}"
     closed = [fault for fault in report["closed"] if (fault["service"], fault["domain"]) == (site.service, name)]
     if failing := [fault for fault in closed if fault["problem"] != PENDING]:

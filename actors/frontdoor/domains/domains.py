@@ -88,7 +88,7 @@ class Domains(Part):
                 raise Conflict(f"{reserved} is the domain of the dashboard", hint=f"give {name} another domain")
 
     def retry_certificates(self, services: Iterable[tuple[str, ServiceSpec]]) -> None:
-        """Have the failed certificates of deployed services requested again: the user may have corrected their DNS."""
+        """Request the failed certificates of deployed services again, because the user may have corrected their DNS."""
         names = tuple([name for name, spec in services if spec.domains])
         if names and self.are_served:
             self._ask_publishers(self._serving_hosts(), retries=names)

@@ -94,7 +94,7 @@ class HistoryRecorder(Part):
         self._schedule_batch()
 
     def _send(self, command: RecordHistory) -> bool:
-        """Have the command repeated until it is applied. Return whether there was room for it."""
+        """Send the command until it is applied. Return whether there was room to queue it."""
         try:
             self._sender.send(command, lambda *_: None, by=NOBODY)
         except QueueFull:

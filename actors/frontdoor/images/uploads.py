@@ -37,7 +37,7 @@ _UPLOAD = re.compile(r"(?P<upload>[0-9a-f]{16})(?:-(?P<host>[0-9a-f]{1,16}))?")
 """The ID that clients know: the receiver's ID, followed by the host that has it."""
 
 Plans = dict[str, UploadPlan]
-"""By host. This one has an empty name."""
+"""The plan of each host. This host has an empty name."""
 
 
 class Uploads(Part):

@@ -318,7 +318,8 @@ class Admission(Part):
         self._ask(host.id, command)
 
     def _ask(self, host: str, command: commands.Command, by: Author = NOBODY) -> None:
-        """Only one step at a time for each host, because requests are repeated."""
+        """Send the next command for a host, unless one is already in progress: the request that leads here is
+        repeated."""
         if host in self._asking:
             return
         self._asking[host] = None

@@ -71,7 +71,8 @@ class Drains(Part):
         return Visitors() if dns is None else self._visitors.judge(node, dns, self._door.context.now())
 
     def _judge(self, facts: DrainsFacts, dns: DnsList | None) -> Promise[DrainView] | DrainView:
-        """Other clusters only matter for what a reboot would stop, so they are asked once a drain has succeeded."""
+        """Judge the drains. Other clusters only matter for what a reboot would stop, so they are asked once a drain has
+        succeeded."""
         self._visitors.note_drained(facts["draining"], self._door.context.now())
         drains = [self._gather_drain(node, facts, dns) for node in facts["nodes"]]
         voters = self._list_voters(facts["silent"])

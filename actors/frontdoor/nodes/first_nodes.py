@@ -101,5 +101,5 @@ class NodeOnNewHost(Part):
             self._door.add_first_node().on_settled(self._added)
 
     def _added(self, done: Promise) -> None:
-        """If it failed, for example because another host has taken the same name, this is repeated."""
+        """Try again later if adding the node has failed, for example because another host has taken the same name."""
         self._is_waiting = done.error is not None

@@ -17,7 +17,8 @@ _ASK_FIRST = "all clusters share their hosts; send this request to cluster 0"
 
 
 class HostLists(Part):
-    """For further clusters. Only cluster 0 knows the problems of hosts, so its `Admission` answers there."""
+    """Lists the hosts of further clusters. In cluster 0, which alone knows the problems of hosts, `Admission` answers
+    instead."""
 
     @handles(DescribeHosts)
     def describe(self, _: DescribeHosts) -> HostList:

@@ -13,7 +13,7 @@ PATIENCE_S = 20.0
 
 
 class HostsWithoutNodes(Part):
-    """Only the views of cluster 0 list hosts."""
+    """Watches for hosts that have no node. It only acts in cluster 0, because only its views list hosts."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)

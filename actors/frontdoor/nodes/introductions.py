@@ -19,7 +19,8 @@ AGAIN_S = 5.0
 
 
 class Introductions(Part):
-    """In cluster 0. Only hosts that may vote introduce others, and only while they hear from the leader."""
+    """Sends the introductions, in cluster 0. Only hosts that may vote introduce others, and only while they hear from
+    the leader."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)

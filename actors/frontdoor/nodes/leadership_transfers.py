@@ -46,7 +46,7 @@ class LeadershipTransfers(Part):
         return promise
 
     def claimed(self, claim: LeaderClaim) -> None:
-        """There is a new leader. Answer the clients that wait for one."""
+        """Answer the clients that have waited for a new leader."""
         for transfer in [waiting for waiting in self._open if claim.node != waiting.leader]:
             self._open.remove(transfer)
             if transfer.target in (None, claim.node):

@@ -56,7 +56,7 @@ class LinkTable(Part):
         self._next_ref = 0
         self._waiting: dict[int, tuple[Verb, Callable[[LinkStatus], object]]] = {}
         self._cut_s = self._told_s = -RESTORED_S
-        """When a link here was last known to be cut, and when the other hosts were last told."""
+        """When a link here was last known to be cut, and when the other hosts were last notified."""
 
     # -- reading ---------------------------------------------------------------------------------------------
 
@@ -187,7 +187,7 @@ class LinkTable(Part):
 
     @handles(TellLink)
     def asked(self, message: TellLink) -> None:
-        """Another host's front door asks for something of a link that begins here."""
+        """Carry out a request from another host's front door for a link that begins here."""
 
         def answer(status: LinkStatus) -> None:
             if message.reply_to is not None:
@@ -298,7 +298,8 @@ class LinkTable(Part):
     # -- patterns --------------------------------------------------------------------------------------------
 
     def _read(self, matrix: Matrix) -> dict[Pair, int]:
-        """By link. "*" means every other node, and links that are named explicitly take precedence."""
+        """Convert a matrix to a value for each link. "*" means every other node, and links that are named explicitly
+        take precedence."""
         named: dict[Pair, int] = {}
         patterns: list[tuple[str, str, int]] = []
         for source_text, row in matrix.items():

@@ -14,7 +14,7 @@ from ..replicas.details import ReplicaDetails
 
 
 class Machines(Part):
-    """It also answers without a leader, because that is when people look for the hosts that are missing."""
+    """Lists the machines. It also answers without a leader, because that is when people look for missing hosts."""
 
     def __init__(self, shared: PartContext, replicas: ReplicaDetails) -> None:
         super().__init__(shared)

@@ -217,7 +217,7 @@ class Channels(Part):
 
     @handles(TakeTurn)
     def pass_on(self, message: TakeTurn) -> None:
-        """Another front door, or this one, has a turn for a session on this host."""
+        """Pass a client's turn on to its session on this host. It may come from any front door."""
         context, session = self._door.context, channel_actor(message.channel)
         if context.is_alive(session):
             context.send(session, message)

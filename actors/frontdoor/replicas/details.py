@@ -176,7 +176,8 @@ class ReplicaDetails(Part):
         return self._describe(MEASURE_S, with_machine=True).then(read)
 
     def remove_volume(self, node: str, volume: str) -> Promise[str]:
-        """Have the engine of a node remove its copy of a volume. Kept with the reason if it still exists."""
+        """Ask a node's engine to remove its copy of a volume. The result is the reason why the copy still exists, if it
+        does."""
 
         def message(ref: int, engine: str) -> RemoveEngineVolume:
             return RemoveEngineVolume(

@@ -53,7 +53,7 @@ def pause_databases(spec: ServiceSpec, *, has_older_hosts: bool) -> ServiceSpec:
 
 
 def _for_older_hosts(backup: VolumeBackup) -> VolumeBackup:
-    """They know no paths in the project, and store `pause: false` like no setting."""
+    """Leave out what older hosts cannot store: a path in the project, and an explicit `pause: false`."""
     return replace(backup, never_pause=False, project_path="")
 
 
@@ -64,7 +64,8 @@ def _pause_database(backup: VolumeBackup, users: Iterable[ServiceSpec]) -> Volum
 
 
 def _keep_additions(backup: VolumeBackup, before: VolumeBackup, *, is_limited: bool) -> VolumeBackup:
-    """Only the command line knows the project. And a token's new image may be one that we do not recognise."""
+    """Keep what an earlier deployment has added to the settings. Only the command line knows the path in the project,
+    and we may not recognise the database in a token's new image."""
     if before.project_path and (is_limited or not backup.project_path):
         backup = replace(backup, project_path=before.project_path)
     if is_limited and not backup.states_pause and before.pause:

@@ -28,7 +28,7 @@ from .release_checks import ReleaseChecks, Samples
 
 MAX_FOLLOWED = 256
 FORGET_S = 120.0
-"""If nobody has asked about a change for this long, its problems get their time to pass again."""
+"""If nobody has asked about a change for this long, its problems get a new grace period."""
 
 Facts = dict[str, RolloutFacts | None]
 Problems = list[ProblemView]

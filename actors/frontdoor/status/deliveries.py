@@ -51,7 +51,7 @@ class Deliveries:
         return 0.0 if failed is None else self._door.context.now() - failed[0]
 
     def forget(self, receiver: Receiver) -> None:
-        """Its failures no longer delay the next attempt."""
+        """Forget a receiver's failures, so that they no longer delay the next attempt."""
         self._failed.pop(receiver.url, None)
 
     def send(self, receiver: Receiver, notification: Notification | None) -> Promise[str]:

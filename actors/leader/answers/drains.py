@@ -24,7 +24,7 @@ from .standbys import database_condition, drained_members
 
 
 def _describe_drains(source: Source, question: Question) -> DrainsFacts:
-    """Without `names`, describe all draining nodes."""
+    """Describe the drains of the nodes in `names`, or else of all draining nodes."""
     state, table = source.state, source.state.node_table()
     draining = state.draining()
     records = {name: state.node(name) for name in question.names or draining}

@@ -36,8 +36,9 @@ class TypedQuestion(Generic[Answer]):
 
 
 class QuestionKind(Generic[Answer]):
-    """Other hosts send `about`, so it never changes. `answer` returns plain values that are ready for JSON, or None if
-    nothing has the name. Questions without it are answered in steps (`previews.py`)."""
+    """A kind of question to the leader. Other hosts send `about`, so it never changes. `answer` returns plain values
+    that are ready for JSON, or None if nothing has the name. Questions without it are answered in steps
+    (`previews.py`)."""
 
     def __init__(self, about: str, answer: Callable[[Source, Question], Answer] | None = None) -> None:
         self.about = about

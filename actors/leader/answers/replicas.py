@@ -183,7 +183,7 @@ class _ServiceReplicas:
 
     @cached_property
     def _stopped_for_s(self) -> float | None:
-        """Only the history knows when a service was stopped."""
+        """How long the service has been stopped, which only the history knows."""
         if self._source.loop is None:
             return None
         name = msgspec.json.encode(self._record.name)

@@ -22,7 +22,7 @@ NEVER = -1
 
 
 class Liveness:
-    """When the last message of each node arrived, in nanoseconds of the leader's clock."""
+    """Records when the last message of each node arrived, in nanoseconds of the leader's clock."""
 
     def __init__(self, now_ns: int, heartbeat_ms: int = TICK_MS) -> None:
         self.down_after_ms = DOWN_AFTER_MS + max(0, heartbeat_ms - TICK_MS)

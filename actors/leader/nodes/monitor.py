@@ -21,7 +21,7 @@ from .reports import confirms_running
 from .status import REPLACE_AFTER_S, WITHOUT_SERVER_S, NodeFacts, Silence, decide_status
 
 DOUBT_MS = 10_000
-"""For how long a node's report is waited for after an election or a silence. Its engine may not answer."""
+"""How long the leader waits for a node's report after an election or a silence. The node's engine may not answer."""
 ASK_EVERY_TICKS = 2
 CONDITIONS_MS = 3_000
 """A leader that has just started needs this long to learn the conditions of other hosts."""

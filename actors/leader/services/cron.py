@@ -48,7 +48,7 @@ class Cron(Controller):
         """The times of day for which the last evaluation has left services waiting."""
 
     def tick(self) -> None:
-        """Have the next round read the clock again."""
+        """Make the next round read the clock again."""
         self._has_ticked = self.term.is_caught_up and self.leader.state.is_watched()
 
     def next_deadline_ns(self) -> int | None:

@@ -19,7 +19,8 @@ ROOM_WAIT_MS = 500
 
 
 class Departures(Controller):
-    """It proposes alone, so that no plan starts a successor on data to which its predecessor returns."""
+    """Moves leaving services through their phases. It proposes alone, so that no plan starts a successor on data to
+    which its predecessor returns."""
 
     proposes_alone = True
 

@@ -119,8 +119,8 @@ class ImagePreparation:
         return told is not None and not told.problem and told.image == template.image != ""
 
     def why_not_ready(self, state: ClusterState, service: str, node: str, now_ns: int) -> str | None:
-        """Have a node prepare for the replicas of a service. Returns None while it does so, then an empty text, or why
-        it cannot get the image."""
+        """Ask a node to prepare for the replicas of a service. Returns None while it prepares, and then an empty text,
+        or why it cannot get the image."""
         template, record, known = state.template_to_start(service), state.node(node), state.service(service)
         if template is None or not template.image or record is None or known is None or not known.replicas:
             return ""

@@ -13,13 +13,14 @@ from ..term import Term
 from .standbys import Standbys
 
 MAX_OBSTACLE_MS = 30_000
-"""For how long an upgrade waits for a member or a host."""
+"""How long an upgrade waits for a member or a host."""
 MAX_IDLE_MS = 180_000
-"""For how long it waits while nothing is pulled, restored or copied."""
+"""How long an upgrade waits while nothing is pulled, restored or copied."""
 
 
 class MajorUpgrades(Controller):
-    """It needs no deadline, because `Standbys` wakes the leader while there are databases."""
+    """Drives major upgrades of databases. It needs no deadline, because `Standbys` wakes the leader while there are
+    databases."""
 
     def __init__(self, term: Term, standbys: Standbys) -> None:
         super().__init__(term)

@@ -20,9 +20,9 @@ from ..controller import Controller
 from ..term import Term
 
 CALM_MS = 10_000
-"""For how long a node must have been available before replicas move there, and a service must have been left alone."""
+"""How long a node must have been available, and a service unchanged, before replicas move."""
 STOP_MS = 60_000
-"""For how long the replica that has moved is waited for to stop, before the next one moves."""
+"""How long the next move waits for the previous replica to stop."""
 START_MS = 600_000
 """A move is given up if its replica does not run after this time."""
 RETRY_MS = 600_000

@@ -47,7 +47,7 @@ class UsageHistory:
         return self._at_ns[-1] if self._at_ns else None
 
     def saved(self) -> SavedUsage:
-        """For another history with the same size."""
+        """Export the samples, so that another history of the same size can continue with them."""
         used = {name: samples.tobytes() for name, samples in self._used.items()}
         return SavedUsage(at_ns=tuple(self._at_ns), used=used)
 
@@ -66,7 +66,7 @@ class UsageHistory:
                 del self._used[name]
 
     def view(self, now_ns: int, last: int) -> UsageHistoryView:
-        """At most this many of the newest samples, ready for JSON."""
+        """Return the `last` newest samples, ready for JSON."""
         count = min(last, len(self._at_ns))
         services: dict[str, ServiceHistory] = {}
         for name in sorted(self._used):
@@ -77,5 +77,5 @@ class UsageHistory:
 
 
 def _known(values: list[float]) -> list[float | None]:
-    """With None where nothing was measured."""
+    """Round the values, and use None where nothing was measured."""
     return [None if value != value else round(value, 1) for value in values]

@@ -65,7 +65,8 @@ def _find_misplaced_databases(
 def _find_forgotten_databases(
     state: ClusterState, backed_up: tuple[BackedUp, ...], reported: set[str]
 ) -> Iterator[ProblemView]:
-    """Other volumes of the stack have backups. A Redis without a volume is a cache."""
+    """Find databases without backups in stacks whose other volumes have backups. A Redis without a volume counts as a
+    cache."""
     owners = {backup.service: backup.volume for backup in reversed(backed_up)}
     services = state.service_table()
     volumes = {service.stack: owners[service.name] for service in services.backed_up() if service.name in owners}

@@ -1,1 +1,1 @@
-"""On which nodes replicas are placed."""
+"""Decides on which nodes replicas are placed."""

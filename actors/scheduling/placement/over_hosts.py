@@ -50,8 +50,8 @@ def may_move(state: ClusterState, record: ServiceRecord) -> bool:
 
 
 def better_node(state: ClusterState, record: ServiceRecord, among: Mask, *, evens_out: bool) -> int | None:
-    """One of these nodes to which a replica should move from a host that has at least two more. Its host has none so
-    far, unless `evens_out`."""
+    """Select a node to which a replica should move from a host that has at least two more replicas. Unless `evens_out`,
+    the new host must have none so far."""
     table, spec, room = state.node_table(), record.located, state.room_for(record)
     held = state.held_by_node(record.name)
     hosts = table.attribute(ENGINE)[0]

@@ -69,7 +69,8 @@ class Scores:
         self.placers: dict[tuple[tuple[str, ...], str], Placer] = {}
 
     def forget_others(self, devices: gpus.Devices) -> None:
-        """If the resources of nodes change, this is a different fleet. The table then creates new `devices`."""
+        """Drop the cached fleets if the nodes' resources have changed, which the table shows by creating new
+        `devices`."""
         if self._devices is not devices or len(self.fleets) > KEPT:
             self._devices = devices
             self.fleets.clear()
@@ -170,7 +171,7 @@ class ServicePlacer:
         self._in_step = None
 
     def everywhere(self, name: str, needs: Needs, nodes: Ints) -> PlacedReplicas:
-        """One replica on each of these nodes, with its devices. Nodes without suitable devices are omitted."""
+        """Place one replica on each of these nodes, with its devices. Nodes without suitable devices are omitted."""
         if needs.gpus:
             nodes = nodes[: max(0, self._work_left) // DEVICES]
             self._work_left -= DEVICES * nodes.size

@@ -142,8 +142,8 @@ class Forecast:
         return has_ended
 
     def _next(self) -> Generator[None, None, Plan | Command | None]:
-        """In the order of the control loop: the oldest call, then repairs, then preemption for services that still
-        wait, then the next moves of a rebalance."""
+        """Find the next step, in the order of the control loop: the oldest call, then repairs, then preemption for
+        services that still wait, then the next moves of a rebalance."""
         state = self.state
         if self.now_ms <= state.clock_ms() and state.waits_for_time(self.now_ms):
             self.now_ms = state.clock_ms() + 1

@@ -169,7 +169,7 @@ class _Proof:
         return needs_of(record.spec), place, record.name if place.max_replicas_per_node else ""
 
     def _kind(self, key: tuple[Needs, Placement, str], record: ServiceRecord) -> _EqualServices | None:
-        """None if the calculation does not cover all rules."""
+        """Find the group of equal services for this one. None if the calculation does not cover all its rules."""
         if key not in self._kinds:
             self._kinds[key] = self._made(key[0], key[1], record)
         return self._kinds[key]

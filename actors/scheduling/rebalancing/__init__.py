@@ -1,1 +1,1 @@
-"""Which running replicas move to distribute the load more evenly."""
+"""Decides which running replicas move to distribute the load more evenly."""

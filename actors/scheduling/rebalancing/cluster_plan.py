@@ -63,7 +63,7 @@ def even_plan(state: ClusterState, max_moves: int) -> EvenPlan:
 
 
 def even_slices(state: ClusterState, max_moves: int) -> Generator[None, None, EvenPlan]:
-    """At most `max_moves` moves. Empty if none would help."""
+    """Plan at most `max_moves` moves that even out the load. The plan is empty if no move would help."""
     made_at, fleet = state.applied_index, _ClusterColumns(state)
     nothing = EvenPlan(moves=(), cost_before=0.0, cost_after=0.0, made_at=made_at)
     if fleet.nodes.size < 2 or not fleet.ids.size:
@@ -255,7 +255,7 @@ class _Spreading:
         return [number for number in self._fleet.services() if (able == number).any()]
 
     def follow(self, moves: list[tuple[int, int, int]]) -> None:
-        """Other moves have been made. Begin again with all services."""
+        """Apply moves that were decided elsewhere, and begin again with all services."""
         for move in moves:
             self._note(*move)
             self._settle(move)

@@ -67,7 +67,8 @@ def steps(count: int) -> Budget:
 
 
 def plan_rebalance(fleet: Reassignment, chance: object, budget: Budget, *, move_limit: int) -> RebalancePlan:
-    """At most `move_limit` moves, with their benefit. Empty if no move has one. `chance` is no longer used."""
+    """Plan at most `move_limit` moves, each with its benefit. The plan is empty if no move helps. `chance` is no longer
+    used."""
     if move_limit < 0:
         raise ValueError(f"move_limit is {move_limit}; expected 0 or more moves")
     search = Search(ReassignmentLayout(fleet), np.ones(fleet.tasks, dtype=bool), move_limit)
@@ -257,7 +258,7 @@ class Reassignment:
 
 
 class ReassignmentLayout(Layout):
-    """Also follows the additional rules, and includes the additional costs."""
+    """A layout that also follows a reassignment's additional rules, and includes its additional costs."""
 
     def __init__(self, fleet: Reassignment) -> None:
         super().__init__(fleet.problem())

@@ -47,7 +47,7 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
 
 
 def _with_backup_additions(before: Specs, after: Specs) -> Specs:
-    """Any deployment may settle what the stored settings leave open. That never makes a backup worse."""
+    """Let any deployment fill in what the stored backup settings leave open. That never makes a backup worse."""
     wanted = [backup for spec in after.values() for backup in spec.backups]
     if not wanted:
         return before
@@ -131,7 +131,7 @@ def _specs(services: Iterable[Service]) -> Specs:
 
 
 def _as_stored(spec: ServiceSpec, before: ServiceSpec | None, rules: int) -> ServiceSpec:
-    """With the values that it hides, and in the notation of the deployed spec."""
+    """Complete a spec with the values that it hides, and give it the notation of the deployed spec."""
     if before is None or unknown_secret(spec, before):
         return spec
     spec = with_credentials_of(with_secrets_of(spec, before), before, rules)

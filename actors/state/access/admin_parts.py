@@ -203,7 +203,7 @@ def _engine_options(spec: ServiceSpec, _: Stack) -> Parts:
 
 
 def _backups(spec: ServiceSpec, _: Stack) -> Parts:
-    """They depend on the mount, too: another kind of volume would not be backed up."""
+    """List the backup settings together with their mounts, because another kind of volume would not be backed up."""
     for backup in spec.backups:
         mounts = [mount for mount in spec.volumes if mount.source == backup.volume]
         kinds = sorted({(mount.type, mount.exact_name, mount.anywhere) for mount in mounts})

@@ -13,7 +13,7 @@ from ..tables.services import Service
 
 
 def of_administrators(services: Iterable[Service]) -> dict[str, tuple[str, Domain]]:
-    """By digest, the guarded domains whose guards no such token has set, each with its service."""
+    """Find the guarded domains whose guards no stack's token has set. Each comes with its service, by digest."""
     return {
         digest: (service.name, domain)
         for service in services

@@ -26,7 +26,8 @@ _PROGRAMS_IN_HOMES = (
     *(".zshenv", ".zshrc", ".zprofile", ".zlogin", ".config/fish", ".config/systemd"),
     *("bin", ".local/bin", ".local/lib"),
 )
-"""Any user may be an administrator. The rest of a home is not listed, because projects keep their data there."""
+"""Files that a user's login runs. They count for every user, since any of them may be an administrator. The rest of a
+home is not listed, because projects keep their data there."""
 
 
 def find_controlling_path(mount: Mount) -> str:

@@ -26,7 +26,8 @@ class HostRecord(msgspec.Struct, frozen=True, kw_only=True):
     rules: int = 1
     """The newest `commands.RULES` that this version knows."""
     is_worker: bool = False
-    """It only runs replicas: none of its nodes votes. Determined by the token with which it joined."""
+    """Whether the host only runs replicas, so that none of its nodes votes. The token with which it joined decides
+    that."""
 
     def describe_api(self) -> str:
         """Say where users find its REST API, which may be closed to other machines."""

@@ -15,7 +15,7 @@ from ..values import commands as c
 from ..values.records import Refused
 
 NETWORK_BITS = 15
-"""Of the addresses in one network: 62 hosts with 256 containers each."""
+"""The number of address bits in one network, which allows 62 hosts with 256 containers each."""
 HOST_BITS = 9
 MAX_HOSTS = 2 ** (NETWORK_BITS - HOST_BITS) - 2
 
@@ -37,7 +37,7 @@ class HostShare(msgspec.Struct, frozen=True, kw_only=True):
     """The networks that exist on this host."""
     engine: str = ""
     address: str = ""
-    """For both, see `ClaimAddresses`."""
+    """`ClaimAddresses` explains this field and the previous one."""
 
 
 class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):

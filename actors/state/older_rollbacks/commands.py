@@ -205,4 +205,4 @@ def refuse_late_rollback(_: ClusterTables, __: Change, command: c.RollBackStack 
 
 
 HANDLERS: Handlers = {**tracking.HANDLERS, c.RollBackStack: roll_back_stack, c.RollBackService: roll_back_service}
-"""These take the place of the usual ones."""
+"""Under older rules, these handlers replace the usual ones."""

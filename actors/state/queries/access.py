@@ -18,7 +18,7 @@ class AccessQueries:
         self._tables = tables
 
     def tokens(self) -> tuple[TokenRecord, ...]:
-        """In the order of their names."""
+        """All tokens, sorted by name."""
         return self._tables.tokens
 
     def logins(self) -> tuple[RegistryLogin, ...]:

@@ -51,7 +51,8 @@ class ServiceQueries:
     _tables: ClusterTables
 
     def services(self) -> tuple[ServiceRecord, ...]:
-        """In the order of creation. A service with 0 replicas is included, a removed one is not."""
+        """All services, in the order of their creation. A service with 0 replicas is included, but a removed one is
+        not."""
         return tuple(service.record() for service in self._tables.services)
 
     def service_table(self) -> ServiceTable:
@@ -71,7 +72,7 @@ class ServiceQueries:
         return self._tables.services.next_number - 1
 
     def stacks(self) -> tuple[StackRecord, ...]:
-        """In the order in which their first services were created."""
+        """All stacks, in the order in which their first services were created."""
         found: dict[str, list[Service]] = {}
         for service in self._tables.services:
             if service.stack:
@@ -103,7 +104,7 @@ class ServiceQueries:
         return tuple(service.record() for service in self._tables.services.unsettled())
 
     def unsettled_numbers(self) -> list[int]:
-        """Their numbers, by priority, the highest first, and then by age."""
+        """The numbers of the unsettled services: the highest priority first, and then by age."""
         services = self._tables.services
         return sorted(services.unsettled_numbers(), key=lambda number: -services.all[number].spec.priority)
 
@@ -349,7 +350,7 @@ class ServiceQueries:
         return tuple([service.name for service in self._tables.services.unsettled() if service.pending])
 
     def pending_of(self, service: str, now_ms: int | None = None) -> Pending | None:
-        """Which replicas of a service wait, and why. None if there are none. Each call examines all nodes."""
+        """Say which replicas of a service wait, and why. None if none waits. Each call examines all nodes."""
         found = self._tables.services.find(service)
         return None if found is None else self._pending(found, now_ms)
 

@@ -59,7 +59,7 @@ class TaskQueries:
         return tasks.ids, tasks.states, tasks.desired_states
 
     def tasks(self, ids: Ints) -> tuple[TaskRecord, ...]:
-        """Which of these tasks have not ended, by ID."""
+        """Return the tasks with these IDs that have not ended, sorted by ID."""
         return self._task_records(self._tables.tasks.with_ids(ids))
 
     def task_page(self, service: str | None, offset: int, limit: int) -> tuple[int, tuple[TaskRecord, ...]]:

@@ -260,7 +260,8 @@ class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def obstacle(state: Queries, record: ServiceRecord, now_ms: int) -> Obstacle | None:
-    """None if the wait ends by itself, or is for something other than a node."""
+    """Find what keeps a service's replicas off all nodes. None if the wait ends by itself, or is for something other
+    than a node."""
     if state.why_held_back(record.name, now_ms):
         return None
     delay = state.delay_of(record.name, now_ms) if record.pending else None
@@ -331,7 +332,7 @@ def _filters(state: Queries, record: ServiceRecord) -> NodeFilters:
 
 
 def _summary(filters: NodeFilters) -> str:
-    """In the form that SwarmKit uses: `no suitable node (too few free slots on 3 nodes; down on 1 node)`."""
+    """Sum up the filters as SwarmKit does: `no suitable node (too few free slots on 3 nodes; down on 1 node)`."""
     return str(_all_nodes(filters)) if filters.passed else f"no suitable node ({_all_nodes(filters)})"
 
 

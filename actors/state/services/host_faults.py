@@ -37,8 +37,8 @@ def excuse_failures(tables: ClusterTables, service: Service, failed: Tasks) -> N
 
 
 def suspect_host(tables: ClusterTables, service: Service, node: int) -> bool:
-    """Have the update of a service avoid the host of a node. Returns False if it has had its second chance, or if no
-    other host may run the service."""
+    """Make the update of a service avoid the host of a node. Returns False if the update has had its second chance, or
+    if no other host may run the service."""
     if not _has_second_chances(tables, service) or service.update is None or service.update.suspect is not None:
         return False
     nodes, engine = tables.nodes, tables.nodes.engine_of(node)

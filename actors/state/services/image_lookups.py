@@ -118,7 +118,7 @@ def replace_image(tables: ClusterTables, change: Change, service: Service, image
 
 
 def _without(service: Service, change: Change, node: int, problem: str) -> None:
-    """This node is not asked any more. After the last one, only a problem is remembered."""
+    """Stop waiting for a node's answer. After the last node, only a problem is remembered."""
     assert service.lookup is not None
     nodes = tuple([number for number in service.lookup.nodes if number != node])
     problem = problem or service.lookup.problem

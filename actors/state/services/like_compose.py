@@ -118,7 +118,7 @@ def capture_restarts(tables: ClusterTables) -> list[object]:
 
 
 def tell_hosts(tables: ClusterTables, change: Change) -> None:
-    """Have the assignments of all nodes with an engine sent again."""
+    """Send all nodes with an engine their assignments again."""
     change.touch([node.number for node in tables.nodes.among(tables.nodes.is_real)])
 
 

@@ -25,7 +25,7 @@ from . import served
 from .starts import evidence
 
 CRASHES = 3
-"""After so many crashes of a replica, the status also says that it keeps crashing."""
+"""After this many crashes of a replica, the status also says that it keeps crashing."""
 LASTING_FACTOR = 3
 """A replica has lasted if it has run this many times as long as the crashed ones, within the following bounds."""
 MIN_LASTING_MS = 10_000

@@ -20,7 +20,8 @@ from .dependencies import wait_for_dependencies
 
 
 def renew_together(tables: ClusterTables, change: Change, renewed: Iterable[Service]) -> None:
-    """These services or steps have a new template. Run all their steps again, and then replace their replicas."""
+    """Run all steps again for the services or steps that have a new template, and then replace the services'
+    replicas."""
     owners = [find_owner(service, tables.services) or service for service in renewed]
     for owner in {owner.name: owner for owner in owners}.values():
         steps = steps_of(owner, tables.services)

@@ -10,7 +10,8 @@ from .like_compose import tell_hosts
 
 
 def record_replacements(tables: ClusterTables, change: Change, command: RecordReplacements) -> Outcome:
-    """If a service has changed in the meantime, the leader decides again before it plans anything."""
+    """Record the leader's decisions. If a service has changed in the meantime, the leader decides again before it plans
+    anything."""
     concerns_hosts = False
     for name, replacement in command.services.items():
         service = tables.services.find(name)

@@ -1,4 +1,5 @@
-"""Which versions of a service have served. A failed update, or a removed service, returns to no other.
+"""Records which versions of a service have served. A failed update, or a removed service, only returns to such a
+version.
 
 A version has served once its update is complete, and a job once it has completed. The first version of a service has
 no update, so it counts unless it is failing, or is held back by a job or a failure.

@@ -133,7 +133,7 @@ def failures_among(early: Tasks, service: Service, rules: int) -> int:
 def count_failures(
     service: Service, change: Change, failures: int, clock_ms: int, *, keeps_count: bool = False
 ) -> None:
-    """This many new replicas have failed, before they ran or soon after. If these are too many, the update pauses or
+    """Count new replicas that have failed, before they ran or soon after. If there are too many, the update pauses or
     is rolled back."""
     update = service.update
     if update is None or not update.is_active or not failures or service.may_fail:
@@ -317,7 +317,7 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
 
 
 def monitored_ms(policy: UpdatePolicy) -> float:
-    """For how long the last new replica has to run until the update is complete."""
+    """How long the last new replica has to run before the update is complete."""
     # As in Swarm, a monitor period that does not exceed the delay would have no effect.
     return 1_000 * (policy.monitor_s if policy.monitor_s > policy.delay_s else policy.delay_s + 1)
 

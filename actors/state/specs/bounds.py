@@ -23,13 +23,13 @@ WHOLE = 1_000
 
 
 def between(least: float, most: float) -> msgspec.Meta:
-    """Both are allowed."""
+    """Declare the bounds of a number, which are inclusive."""
     return msgspec.Meta(extra_json_schema={"minimum": least, "maximum": most})
 
 
 Count = Annotated[int, between(0, MAX_REPLICAS)]
 Units = Annotated[int, between(0, MAX_CAPACITY)]
-"""Of a resource."""
+"""An amount of a resource."""
 Patience = Annotated[float, between(0, 86_400)]
 """Seconds for which replicas on a silent node are waited for."""
 Seconds = Annotated[float, between(0, 1_000_000_000)]
@@ -38,4 +38,4 @@ Usage = Annotated[float, between(0, 1_000_000_000_000)]
 Port = Annotated[int, between(0, 65_535)]
 Mebibytes = Annotated[int, between(0, 1 << 30)]
 UserId = Annotated[int, between(0, 2**32 - 2)]
-"""Of a user, a group or a process."""
+"""The ID of a user, a group or a process."""

@@ -40,7 +40,7 @@ _RULE = re.compile(
     r"([\w.\-/]+)\s*(==|!=|<=|>=|<|>|\bnot\s+in\b|\bin\b|\bis\s+not\s+set\b|\bis\s+set\b)\s*(.*)",
     re.ASCII | re.DOTALL,
 )
-"""For a rule without surrounding spaces, because searching for the end would otherwise take quadratic time."""
+"""The rule must be stripped first, because searching for its end would otherwise take quadratic time."""
 LONGEST = 2_000
 _ORDERS: dict[str, Callable[[float, float], bool]] = {"<": lt, "<=": le, ">": gt, ">=": ge}
 _LISTS = ("in", "not in")

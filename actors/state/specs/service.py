@@ -541,9 +541,9 @@ _MEMBERS = RestartPolicy(delay_s=0.1, max_delay_s=10.0, reset_s=10.0)
 
 
 def restart_of(spec: ServiceSpec, *, is_real: bool) -> RestartPolicy:
-    """When a replica that has ended is restarted. Without a delay in the spec, containers and processes restart as with
-    Docker: almost immediately at first, and with increasing delays if they keep ending. `parsing/specs.py` ensures
-    that a spec with the default delay differs from one without a delay."""
+    """Determine when a replica that has ended is restarted. Without a delay in the spec, containers and processes
+    restart as with Docker: almost immediately at first, and with increasing delays if they keep ending.
+    `parsing/specs.py` ensures that a spec with the default delay differs from one without a delay."""
     if spec.standbys:
         return _MEMBERS
     said, default = spec.restart, RestartPolicy()
@@ -622,7 +622,7 @@ _packed = msgspec.msgpack.Encoder().encode
 
 
 def template_of(spec: ServiceSpec) -> ServiceSpec:
-    """Only the fields from which a replica is created. Specs with the same template give equal bytes, by which
+    """Keep only the fields from which a replica is created. Specs with the same template give equal bytes, by which
     replicas are recognised when other fields change."""
     parts = {field: _made_from(spec, field) for field in TEMPLATE}
     # A service call changes the size of new replicas without replacing the others, so the size belongs to the task.

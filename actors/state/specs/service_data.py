@@ -30,7 +30,7 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
     is_shared: bool = False
     """The user has declared that several replicas may write to it at the same time."""
     is_per_replica: bool = False
-    """It belongs to a slot, so a replica in an additional slot would start without it."""
+    """Whether the data belongs to a slot, so that a replica in an additional slot would start without it."""
 
 
 class ServiceData(msgspec.Struct, frozen=True, kw_only=True):

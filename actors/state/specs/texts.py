@@ -140,6 +140,7 @@ def _backup(change: Change, backup: VolumeBackup) -> VolumeBackup:
 
 
 def _domain(change: Change, domain: Domain) -> Domain:
-    """Its hashes are recognized by their format, so the names of users stay visible."""
+    """Apply a change to a domain's logins. Hashes are recognised by their format, so the names of users stay
+    visible."""
     logins = Text("domains", (domain.name, domain.path, "logins"), "\0".join(domain.password), "variable")
     return replace(domain, password=tuple(change(logins).split("\0")))

@@ -41,7 +41,7 @@ class Volume(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_used: bool = False
     is_chosen: bool = False
     is_spare: bool = False
-    """It is anonymous, and only kept in case its slot returns (`state/services/removals.py`)."""
+    """Whether the volume is anonymous, and only kept in case its slot returns (`state/services/removals.py`)."""
     has_data: bool = False
     """A container or process has run with it, so it must exist (`state/volumes/known_data.py`)."""
 

@@ -180,7 +180,8 @@ def switch_primary(tables: ClusterTables, change: Change, command: SwitchPrimary
 
 
 def rebuild_standby(tables: ClusterTables, change: Change, command: RebuildStandby) -> Outcome:
-    """Its container is replaced, because it may hang, or have a driver that does not know the order."""
+    """Order a standby to copy its data again. Its container is replaced, because it may hang, or have a driver that
+    does not know the order."""
     database = _with_standbys(tables, command.name, (command.member,))
     if database.rebuilding not in (None, command.member):
         raise Refused("busy", f"the other standby of {command.name} is being rebuilt; wait until it streams")

@@ -159,11 +159,11 @@ class CallQueue:
         return {name: self._known[id] for name, id in self._newest.items()}
 
     def unfinished(self) -> tuple[QueuedCall, ...]:
-        """In the order of submission."""
+        """The unfinished calls, in the order of their submission."""
         return tuple(self._known[id] for id in self._open)
 
     def finished(self) -> tuple[QueuedCall, ...]:
-        """In the order of their ends."""
+        """The finished calls, in the order in which they ended."""
         return tuple(self._known[id] for id in self._finished)
 
     def dump(self) -> tuple[QueuedCall, ...]:

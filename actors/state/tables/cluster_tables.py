@@ -109,7 +109,7 @@ class ClusterTables:
         """Of volumes and networks, by kind and name (`state/access/owners.py`)."""
         self.notifying = Notifying()
         self.history: HistoryTable | None = None
-        """Only servers begin one."""
+        """The history of events. Only servers keep one."""
         self.running: dict[int, int] = {}
         """How many of a service's placed tasks are running, by its number. Otherwise, each list of services would count
         them again."""
@@ -398,7 +398,7 @@ class ClusterTables:
         self.release(change, replicas, "tasks-lost")
 
     def stop_or_lose(self, change: Change, replicas: Tasks) -> None:
-        """These replicas end, whether or not their nodes are down."""
+        """End these replicas: stop them on ready nodes, and give them up on nodes that are down."""
         running, lost = replicas.on(self.nodes.ready), replicas.on(~self.nodes.ready)
         self.release(change, running, "tasks-stopped")
         self.lose(change, lost)
@@ -417,8 +417,8 @@ class ClusterTables:
         self._drop_unless_outliving(replicas.before(TaskState.ACCEPTED))
 
     def _drop_unless_outliving(self, tasks: Tasks) -> None:
-        """Some tasks may be running without any report: the first nodes of a nested cluster depend on each other before
-        any was reported, and containers and processes outlive the program."""
+        """Drop the tasks that certainly do not run. Some may run without any report: the first nodes of a nested
+        cluster depend on each other before any was reported, and containers and processes outlive the program."""
         self.tasks.drop(tasks.on(~self.nodes.is_real) - self.nested(tasks))
 
     def forget_tasks(self, change: Change, tasks: Tasks) -> None:
@@ -433,12 +433,12 @@ class ClusterTables:
         self.tasks.drop(tasks)
 
     def nested(self, tasks: Tasks) -> Tasks:
-        """Which of these tasks are nodes of clusters. These remain until their agent reports their end, whether or
-        not they are needed."""
+        """Select the tasks that are nodes of nested clusters. They remain until their agent reports their end, whether
+        or not they are needed."""
         return tasks.of_services(self.services.nested())
 
     def tell_tasks(self, change: Change, tasks: Tasks, kind: str, **more: str) -> None:
-        """One event for each service, with its runs."""
+        """Emit one event for each service, with the runs of its tasks."""
         change.touch(tasks.node_numbers())
         for number, many, runs in tasks.runs_by_service():
             name = self.services.all[number].name

@@ -61,7 +61,7 @@ class Devices(msgspec.Struct, frozen=True):
 
 
 def no_devices(nodes: int) -> Devices:
-    """For nodes without GPUs."""
+    """Create the empty table for nodes without GPUs."""
     return Devices(np.zeros(nodes, dtype=np.int64), np.zeros(nodes, dtype=np.int32), [""])
 
 
@@ -122,8 +122,7 @@ def taken_by(nodes: Ints, masks: Ints, milli: int, shape: tuple[int, ...]) -> In
 
 
 def are_sound(devices: Devices, needs: Needs, nodes: Ints, masks: Ints) -> Mask:
-    """Which of these selections are valid: the requested number of devices, which the node has, with a suitable
-    model."""
+    """Check each selection: it must have the requested number of devices, which the node has, of a suitable model."""
     number = np.zeros(masks.size, dtype=np.int64)
     for device in range(MAX_DEVICES):
         number += masks >> device & 1
@@ -133,7 +132,7 @@ def are_sound(devices: Devices, needs: Needs, nodes: Ints, masks: Ints) -> Mask:
 
 
 def accepted(free: Ints, needs: Needs, nodes: Ints, masks: Ints) -> Mask:
-    """Which of these selections fit, with priority for earlier ones. `free` is int64[devices, nodes], in milli."""
+    """Find the selections that fit, with priority for earlier ones. `free` is int64[devices, nodes], in milli."""
     if not free.size:
         return np.zeros(nodes.size, dtype=bool)
     if (taken_by(nodes, masks, needs.gpu_milli, free.shape) <= free).all():

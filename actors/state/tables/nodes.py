@@ -208,14 +208,14 @@ class NodeTable:
         return nodes
 
     def among(self, nodes: Mask) -> list[NodeRecord]:
-        """In the order in which they joined."""
+        """List the nodes of a mask, in the order in which they joined."""
         return [self.records[number] for number in nodes.nonzero()[0].tolist()]
 
     def count(self, nodes: Mask) -> int:
         return int(np.count_nonzero(nodes))
 
     def emptiest_first(self, nodes: Mask) -> list[NodeRecord]:
-        """By their free slots."""
+        """List the nodes of a mask, beginning with the most free slots."""
         free = self.room().slots.tolist()
         return sorted(self.among(nodes), key=lambda record: -free[record.number])
 
@@ -364,7 +364,7 @@ class NodeTable:
         return self._capacity, self._used
 
     def used_columns(self) -> dict[str, list[int]]:
-        """For checks: units in use by resource and node."""
+        """The units in use, by resource and node. This is for checks."""
         return {name: self._used[row].tolist() for row, name in enumerate(self.resources)}
 
     def _device_resources(self, record: NodeRecord) -> None:

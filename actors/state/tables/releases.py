@@ -89,7 +89,7 @@ class ReleaseTable:
             for name, versions in history.versions.items()
             if versions[-1].runs.keeps_crashing
         }
-        """At least the services whose current version keeps crashing."""
+        """The services whose current version keeps crashing. It may contain others, too."""
         self.backup_waits = {entry.subject: entry.backup_wait for entry in saved if entry.backup_wait is not None}
 
     def store_wait(self, subject: Subject, wait: BackupWait) -> None:

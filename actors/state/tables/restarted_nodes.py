@@ -20,7 +20,8 @@ def has_refused(tables: ClusterTables) -> bool:
 
 
 def try_again(tables: ClusterTables, nodes: list[int]) -> None:
-    """These nodes have restarted. Replicas that they could not start neither wait any longer, nor are they given up."""
+    """Retry the replicas that these nodes could not start before they restarted, even if they were waiting or given
+    up."""
     if tables.rules < Rules.RESTARTED_NODES_RETRY:
         return
     for service in tables.services:

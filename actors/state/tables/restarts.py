@@ -201,7 +201,7 @@ class Delay(NamedTuple):
 
 
 def delay(data: bytes, now_ms: int) -> Delay | None:
-    """None if no slot waits for a later time than this."""
+    """Describe the wait for restarts. None if no slot waits beyond `now_ms`."""
     rows = waiting(data, now_ms)
     return Delay(len(rows), int(rows[:, READY].min()), int(rows[:, ATTEMPTS].max())) if len(rows) else None
 

@@ -130,7 +130,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     shown_notes: tuple[str, ...] = ()
     """See `RecordNotes`. Only the first service of a stack has them."""
     unproven: tuple[int, ...] = ()
-    """Which of its current and previous template have yet to serve (`state/services/served.py`)."""
+    """The current or previous template, if it has yet to serve (`state/services/served.py`)."""
     may_fail: bool = False
     """Whether a rollback of its stack has restored this job. An old migration may refuse the newer schema."""
     volume_paths: tuple[str, ...] = ()
@@ -149,7 +149,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     recorded_replacement: Replacement | None = None
     """What the leader has decided. None while older rules hold for the service."""
     departure: Departure | None = None
-    """If it has left the file of its stack (`state/releases/departure_choice.py`)."""
+    """Set if the service has left the file of its stack (`state/releases/departure_choice.py`)."""
     awaits_backup: bool = False
     """Whether its new version waits for the backups before its release (`state/releases/backups.py`)."""
     opened_ports: tuple[int, tuple[int, ...]] = (0, ())
@@ -163,7 +163,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """Whether its restart policy is not from its Compose file."""
 
     def __setattr__(self, name: str, value: object) -> None:
-        """Any change makes views of the service outdated."""
+        """Set an attribute, and mark the views of the service as outdated."""
         super().__setattr__(name, value)
         self.__dict__.clear()
 
@@ -316,7 +316,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             self.set_replicas(replicas)
 
     def renew(self, index: int, image: str = "") -> None:
-        """Have all replicas replaced by new ones with the same spec, and with this image or the current one. For a
+        """Replace all replicas with new ones with the same spec, and with this image or the current one. For a
         cron service, this concerns the next run."""
         image = image or dict(self.images).get(self.template, "")
         if not image and self.next_image:
@@ -368,7 +368,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             self.templates = (*self.templates, (self.template, template_of(self.spec)))
 
     def forget_templates(self, used: Collection[int]) -> None:
-        """Only tasks of these versions are left."""
+        """Forget the templates that are not `used` by any task."""
         # The run of a cron service keeps its template until the next run, regardless of changes to the spec.
         kept = {*used, self.template} if self.spec.is_cron else set(used) - {self.template}
         self.templates = tuple([known for known in self.templates if known[0] in kept])
@@ -564,7 +564,8 @@ class ServiceTable:
             self._sites = None
 
     def has_leaving(self) -> bool:
-        """Not a property, which would take several times as long, because this is asked after each command."""
+        """Whether a removed service still has tasks. This is asked after each command, and a property would take
+        several times as long."""
         return bool(self._leaving)
 
     def leaving(self) -> tuple[int, ...]:

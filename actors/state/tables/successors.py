@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def wait_for_another(tables: ClusterTables, tasks: Tasks) -> Tasks:
-    """Which of these tasks wait until the previous one in their slot has ended. A task that an agent has already seen
+    """Select the tasks that wait until the previous one in their slot has ended. A task that an agent has already seen
     continues: it replaced a lost one, whose node has returned and may still have to stop it."""
     nodes = tables.nodes
     if not nodes.has_real:

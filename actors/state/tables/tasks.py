@@ -90,10 +90,8 @@ class TaskRun(msgspec.Struct, frozen=True, gc=False):
 
 
 class Tasks:
-    """Some tasks of a table, in an order that selecting from them preserves.
-
-    They are not a copy: they show later changes, and are invalid once the next command has been applied.
-    """
+    """An ordered selection of a table's tasks. Further selections preserve its order. It is not a copy: it shows later
+    changes, and is invalid once the next command has been applied."""
 
     __slots__ = ("_table", "rows")
 
@@ -105,7 +103,8 @@ class Tasks:
         return len(self.rows)
 
     def __iter__(self) -> Iterator[Task]:
-        """This takes a microsecond per task. The methods below are for services with a million replicas."""
+        """Yield the tasks one by one, which takes a microsecond each. The methods below also suit services with a
+        million replicas."""
         columns = [self._table._data[name][self.rows].tolist() for name, _ in COLUMNS]
         return map(Task._make, zip(*columns, strict=True))
 
@@ -193,7 +192,7 @@ class Tasks:
         return self[np.array([applies(task) for task in self], dtype=bool)]
 
     def first(self, count: int) -> Tasks:
-        """At most this many; none if the number is negative."""
+        """The first `count` tasks, or none if the number is negative."""
         return self[: max(0, count)]
 
     # ordering
@@ -477,11 +476,11 @@ class TaskTable:
         self.state[tasks.rows], self.updated[tasks.rows] = states, now_ms
 
     def shut_down(self, tasks: Tasks, now_ms: int) -> None:
-        """These tasks should no longer run."""
+        """Record that these tasks should no longer run."""
         self.desired[tasks.rows], self.updated[tasks.rows] = TaskState.SHUTDOWN, now_ms
 
     def orphan(self, tasks: Tasks) -> None:
-        """These tasks, which should no longer run, become stand-ins."""
+        """Turn tasks that should no longer run into stand-ins."""
         self.desired[tasks.rows] = TaskState.ORPHANED
 
     def drop(self, tasks: Tasks) -> None:
@@ -527,12 +526,12 @@ class TaskTable:
         return self._existing(np.flatnonzero(np.isin(self.id, ids)))
 
     def with_id(self, id: int) -> Tasks:
-        """One task or none."""
+        """The task with this ID, or no task."""
         row = int(self.id.searchsorted(id))
         return self._existing(np.array([row])) if row < self._end and int(self.id[row]) == id else NO_TASKS
 
     def of_services(self, numbers: Sequence[int]) -> Tasks:
-        """In the order of these services."""
+        """The tasks of these services, in the same order."""
         return Tasks(self, np.concatenate([_no_rows(), *[self.of_service(number).rows for number in numbers]]))
 
     def in_runs(self, runs: Ints) -> Tasks:

@@ -12,7 +12,8 @@ Facts = tuple[object, ...]
 
 
 class UndecidedServices:
-    """Any change adds the number of a service to `waiting`. It stays there until the log has the right decision."""
+    """The services whose replacement the leader has yet to decide. Any change adds a service's number to `waiting`,
+    where it stays until the log has the right decision."""
 
     def __init__(self) -> None:
         self.waiting: dict[int, None] = {}

@@ -55,7 +55,7 @@ class UnreportedEvents:
             yield kept[position]
 
     def dump(self) -> tuple[Happening, ...]:
-        """In the form that the constructor accepts."""
+        """Export the events in the form that the constructor accepts."""
         return tuple(self._kept)
 
 

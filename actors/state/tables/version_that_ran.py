@@ -1,7 +1,7 @@
-"""Which version replaces a lost replica while an update is held or paused: the one that ran.
+"""While an update is held or paused, a lost replica returns with the version that ran.
 
 The exception is a service with data that stops first. Once a newer version or its `pre_start` step has opened that
-data, an older program could damage it. `Service.last_started` records who has.
+data, an older program could damage it. `Service.last_started` records which version has opened it.
 """
 
 from __future__ import annotations

@@ -60,11 +60,11 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     seen_on: str | None = None
     """The engine that has listed the present data. It must not create the volume again."""
     is_missing: bool = False
-    """That engine no longer has it."""
+    """Whether that engine has lost the volume."""
     must_list: bool = False
     """`snapshots` may be out of date."""
     identity: str = ""
-    """Of a directory, once its engine has seen it."""
+    """The identity of a directory, once its engine has seen it."""
     restore_failed_ms: int = 0
     """The time of `restore_problem`, if it is known."""
     passed_before_ms: int = 0

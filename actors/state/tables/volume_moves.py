@@ -24,7 +24,7 @@ Phase = Literal["copying", "stopping", "finishing"]
 
 
 class VolumeMove(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """These volumes move together, because replicas use them together.
+    """Volumes that move together, because replicas use them together.
 
     id: the log entry that requested it. source, target: engines. node: the one that the user has named.
     """
@@ -137,7 +137,7 @@ class MovingVolumes:
         }
 
     def forget_failed(self, source: str) -> bool:
-        """Have volumes of this engine moved again that could not be. Returns whether there are any."""
+        """Forget the failed moves from this engine, so that they are tried again. Returns whether there were any."""
         before = len(self.moves)
         self.moves = {id: move for id, move in self.moves.items() if not (move.problem and move.source == source)}
         return len(self.moves) < before

@@ -202,7 +202,7 @@ def forget_copy(tables: ClusterTables, engine: str, volume: str) -> None:
 
 
 def tell_engines(tables: ClusterTables, change: Change, *engines: str) -> None:
-    """These engines have something else to do with their volumes."""
+    """Send these engines their assignments again, because the jobs for their volumes have changed."""
     change.touch([node.number for node in tables.nodes.with_engine(*engines)])
 
 

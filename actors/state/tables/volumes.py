@@ -36,9 +36,10 @@ class VolumeTable:
         """The volumes that wait for a restore (`state/volumes/missing_data.py`)."""
         self.moving = MovingVolumes()
         self.pools: dict[str, Pool] = {}
-        """Of the stacks with copies, in the order of their names."""
+        """The pools of the stacks with copies, sorted by stack."""
         self.ranks: dict[str, int] = {}
-        """Of the services whose data was ever replaced, in the order of their names (`state/volumes/ranks.py`)."""
+        """The ranks of the services whose data was ever replaced, in the order of their names
+        (`state/volumes/ranks.py`)."""
 
     def pool_with(self, volume: str) -> Pool | None:
         """Find the pool that contains a volume."""

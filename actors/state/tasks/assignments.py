@@ -31,7 +31,7 @@ from ..volumes.ranks import list_ranks
 
 
 def assignments(tables: ClusterTables, node: str) -> Assignments:
-    """Empty, with version 0, for an unknown node."""
+    """Collect a node's assignments. For an unknown node, they are empty and have version 0."""
     record, services = tables.nodes.find(node), tables.services.all
     if record is None:
         return Assignments(node=node, version=0)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def take_notices(tables: ClusterTables, node: int, told: tuple[Notice, ...]) -> bool:
-    """These are all notices of a node. Returns whether any has changed."""
+    """Replace all notices of a node. Returns whether any has changed."""
     before = {stored.notice: stored for stored in tables.notices.get(node, ())}
     clock_ms = tables.clock_ms
     now = tuple(

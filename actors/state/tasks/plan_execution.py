@@ -180,7 +180,7 @@ def _kinds(tables: ClusterTables, needs: Needs, masks: Ints) -> int | Ints:
 
 
 def _may_go(tables: ClusterTables, service: Service, slots: Ints, nodes: Ints) -> Mask:
-    """Which of these starts are on nodes that allow replicas of this service."""
+    """Find the starts whose nodes allow replicas of this service."""
     known = (nodes >= 0) & (nodes < tables.nodes.size)
     fits = np.zeros(nodes.size, dtype=bool)
     accepts = tables.nodes.open | tables.staying(service)
@@ -192,7 +192,7 @@ def _may_go(tables: ClusterTables, service: Service, slots: Ints, nodes: Ints) -
 
 
 def _within_capacity(tables: ClusterTables, service: Service, nodes: Ints, placed: Tasks) -> Mask:
-    """Which of these placements fit, with priority for earlier ones on each node."""
+    """Find the placements that fit, with priority for earlier ones on each node."""
     most = tables.nodes.room().fits(service.needs, tables.staying(service))
     most = within_limit(service.spec.placement, most, lambda: placed.per_node(most.size))
     wanted = np.bincount(nodes, minlength=most.size)

@@ -60,5 +60,5 @@ def lacks_trust(domain: str, certificates: Iterable[CertificateRecord], now_ms: 
 
 
 def without_key(pem: str) -> str:
-    """Only the chain."""
+    """Return the chain without the private key."""
     return pem[: pem.index("-----BEGIN PRIVATE KEY")]

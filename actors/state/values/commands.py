@@ -186,7 +186,7 @@ class ServicePlan(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """Which replicas start and stop, in one log entry regardless of their number."""
+    """The replicas that start and stop, in one log entry regardless of their number."""
 
     services: tuple[ServicePlan, ...] = ()
 
@@ -331,7 +331,7 @@ class PutService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
     """Whether to set `replicas` even if the spec already contains that number. This matters for autoscaled services."""
     no_circles: bool = True
     keeps_on_nodes: bool = True
-    """Both always true: they hold their places in the format of the log."""
+    """This field and the previous one are always true. They only hold their places in the format of the log."""
     keeps_replicas: bool = False
     """Whether the request does not specify the number of replicas, so that an existing service keeps its own."""
     looks_up: bool = False
@@ -392,7 +392,7 @@ class RemoveService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, 
 
 
 class RollBackService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="roll-back-service"):
-    """Before `RestoreRelease`: return a service to the spec of `to_version`, or to that before its last update."""
+    """Before `RestoreRelease`: return a service to the spec of `to_version`, or to the spec before its last update."""
 
     name: str
     version: int | None = None
@@ -486,7 +486,7 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     version: int | None = None
     no_circles: bool = True
     keeps_on_nodes: bool = True
-    """Both always true: they hold their places in the format of the log."""
+    """This field and the previous one are always true. They only hold their places in the format of the log."""
     keeps_replicas: tuple[str, ...] = ()
     """The services for which the document does not specify the number of replicas."""
     looks_up: bool = False
@@ -496,7 +496,7 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     document: str = ""
     """The text of the Compose file, if it is known, to be changed later."""
     variables: dict[str, str] = {}
-    """Their values in that text."""
+    """The values of the variables in that text."""
     keeps: tuple[str, ...] = ()
     """Services that stay as they are although they are omitted, because their profile is not enabled."""
     like_compose: bool | None = None
@@ -532,7 +532,7 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     keeps_replicas: tuple[str, ...] = ()
     document: str = ""
     variables: dict[str, str] = {}
-    """These four are as in PutStack."""
+    """This field and the three before it are as in PutStack."""
     at_ms: int = 0
     has_steps: bool = False
     """Whether the `pre_start` steps of the `service` return or leave with it, as in a deployment."""
@@ -778,14 +778,14 @@ class RecordDataMount(msgspec.Struct, frozen=True, kw_only=True, array_like=True
 
 
 class SwitchPrimary(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="switch-primary"):
-    """One of these standbys of a database should become its primary."""
+    """Make one of these standbys the primary of its database."""
 
     name: str
     members: tuple[int, ...]
 
 
 class RebuildStandby(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="rebuild-standby"):
-    """This standby of a database should delete its data, and copy it again."""
+    """Make a standby delete its data, and copy it again."""
 
     name: str
     member: int
@@ -1091,7 +1091,7 @@ class Authored(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     stacks: tuple[str, ...] | None = None
     """The only stacks that they may change (`state/access/ownership.py`). None: they may change everything."""
     at_ms: int = 0
-    """When they requested it, in ms since 1970."""
+    """When the author requested the command, in ms since 1970."""
 
 
 class StoreCertificate(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="store-certificate"):

@@ -15,7 +15,8 @@ class Target(msgspec.Struct, frozen=True, kw_only=True):
     heir_since: int = 0
     """The revision since which it is an *heir*: it may replace the source, which therefore stops without it."""
     handed_over: int = 0
-    """Of a former source: the `stopped_since` of its handover, so that it need not keep its data."""
+    """If the target was the source before: the `stopped_since` of its handover, which means that it need not keep its
+    data."""
 
 
 class Handover(msgspec.Struct, frozen=True, kw_only=True):

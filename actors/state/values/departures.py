@@ -51,7 +51,7 @@ class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     displaced: dict[str, str] = {}
     """The successors that were stopped for its return, each with the way in which it had failed, if it had."""
     held_until_ms: int = 0
-    """It is not removed before this time, because its successor may be failing its visitors."""
+    """The service is not removed before this time, because its successor may be failing its visitors."""
 
     @property
     def keeps_addresses(self) -> bool:

@@ -8,7 +8,8 @@ from ..specs.containers import Logging
 
 
 class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """None of this is part of the template, so a change replaces no container."""
+    """What makes a service's containers like Compose's. None of it is part of the template, so a change replaces no
+    container."""
 
     is_kept: bool = False
     """Whether a replica starts again in the same container. Not for jobs and databases with standbys."""

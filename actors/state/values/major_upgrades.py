@@ -14,7 +14,7 @@ Phase = Literal["checking", "copying", "switching", "completed", "failed", "reve
 NEXT_PHASE: dict[Phase, Phase] = {"checking": "copying", "copying": "switching", "switching": "completed"}
 
 _MAJOR = re.compile(r"(?:^|/)(?:postgres|postgis):(\d{1,3})|[:-]pg(\d{1,3})")
-"""In `postgres:17-alpine`, `postgis/postgis:17-3.5` and `pgvector/pgvector:pg17`."""
+"""Finds the major version in `postgres:17-alpine`, `postgis/postgis:17-3.5` and `pgvector/pgvector:pg17`."""
 
 
 def major_version(image: str) -> int:

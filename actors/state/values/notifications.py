@@ -32,7 +32,7 @@ class ToldProblem(msgspec.Struct, frozen=True, kw_only=True):
     output: str = ""
     command: str = ""
     since_ms: int = 0
-    """When it was told, in ms since 1970."""
+    """When receivers were notified of it, in ms since 1970."""
     is_removed: bool = False
     """Whether it is over because the service or node was removed."""
     calm_s: int = CALM_S

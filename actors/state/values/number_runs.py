@@ -98,7 +98,7 @@ _MAX_COMPARED_PAIRS = 256
 
 
 def are_among(numbers: Ints, others: Ints) -> Mask:
-    """Which of the numbers are among the others. np.isin alone takes 10 µs even for very few."""
+    """Find the numbers that are among the others. np.isin alone takes 10 µs even for very few."""
     if not (numbers.size and others.size):
         return np.zeros(numbers.size, dtype=bool)
     if numbers.size * others.size > _MAX_COMPARED_PAIRS:

@@ -131,7 +131,7 @@ class CronStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     blocked: int = 0
     """How many runs were skipped because of the last one."""
     durations_ms: tuple[int, ...] = ()
-    """Of the completed runs before it, oldest first."""
+    """The durations of the earlier completed runs, oldest first."""
 
 
 class Lookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -191,7 +191,7 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     has_volumes: bool = False
     """Whether its image declares volumes."""
     volume_paths: tuple[str, ...] = ()
-    """Their paths, if these are known."""
+    """The paths of the image's volumes, if they are known."""
     dates: tuple[tuple[int, int], ...] = ()
     """(version, when it was set, in milliseconds since 1970), if this is known."""
     authors: tuple[tuple[int, str], ...] = ()
@@ -203,7 +203,7 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True):
     stopped_slots: tuple[int, ...] = ()
     is_joined: bool = False
     has_failed_in_rollback: bool = False
-    """For these four, see `Service`."""
+    """`Service` explains this field and the three before it."""
     replacement: Replacement = CAUTIOUS
     departure: Departure | None = None
     first_start_failure: int = 0
@@ -328,7 +328,7 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     attempt: int = 0
     """See `Service`. Earlier refusals of the image say nothing about a new attempt."""
     has_docker_networks: bool = False
-    """It is no part of the `spec`, because all versions of all services of a stack have the same networks."""
+    """This is not part of the `spec`, because all versions of all services of a stack have the same networks."""
     must_reopen_ports: bool = False
     """Whether listening is `required` for the ports that an earlier version had open."""
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
@@ -336,7 +336,7 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     has_volumes: bool = False
     """Whether the image declares volumes where the spec mounts nothing."""
     kept_image: str = ""
-    """Without `image`: the one to pin, whatever its name means on the node."""
+    """Without `image`: the image to pin, whatever its name means on the node."""
     awaits_lookup: bool = False
     """Whether a new image may yet take the place of that one."""
     is_spare: bool = False
@@ -359,7 +359,7 @@ class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     template: Template
     brought: tuple[str, ...] = ()
     rejected: tuple[str, ...] = ()
-    """For both, see `state/services/kept_images.py`."""
+    """`state/services/kept_images.py` explains this field and the previous one."""
     since_ms: int = 0
     """See `Lookup`."""
 
@@ -495,7 +495,7 @@ class TokenRecord(msgspec.Struct, frozen=True, kw_only=True):
     expires_ms: int = 0
     """0 = never."""
     proof_key: str = ""
-    """With which a server proves its certificate to clients that have the token. Workers do not receive it."""
+    """The key with which a server proves its certificate to clients that have the token. Workers do not receive it."""
 
 
 class StoredNotice(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -28,7 +28,7 @@ class Runs(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """How the replicas of a version have run since its start. Once one of them `has_lasted`, nothing else matters."""
 
     started_ms: int | None = None
-    """On the cluster clock. Recorded before a restart hides it."""
+    """When the version first started, on the cluster clock. It is recorded before a restart hides it."""
     crashes: int = 0
     durations_ms: tuple[int, ...] = ()
     """The time until each of the last crashes."""
@@ -46,7 +46,7 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The release that introduced this version, or 0 if it is older than all releases."""
     spec: ServiceSpec
     image: str = ""
-    """As it was pinned. Empty until a host has resolved it."""
+    """The pinned image. Empty until a host has resolved it."""
     progress: Progress = "pending"
     runs: Runs = Runs()
     is_fallback: bool = False
@@ -59,7 +59,7 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     token_guards: tuple[str, ...] = ()
     like_compose: bool = False
     trial: Literal["", "due", "failed"] = ""
-    """If it only counts as `worked` because it had nothing to run. due: it has had no replicas, or no run of its
+    """Set if it only counts as `worked` because it had nothing to run. due: it has had no replicas, or no run of its
     schedule. failed: all runs of its schedule have failed."""
 
     @property

@@ -15,7 +15,7 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     name: str
     spec: ServiceSpec
     image: str = ""
-    """As it was pinned, because its tag may mean another image by now."""
+    """The pinned image, because its tag may mean another image by now."""
     has_volumes: bool = False
     token_guards: tuple[str, ...] = ()
     withdrawn_volumes: tuple[str, ...] = ()

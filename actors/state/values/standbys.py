@@ -15,7 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 MEMBERS = 3
-"""They are numbered from 0. Member 0 runs in slot 1 of its service."""
+"""Members are numbered from 0. Member 0 runs in slot 1 of its service."""
 Line = tuple[tuple[int, int], ...]
 """The ancestry of a history: its epochs, each with the offset at which it began."""
 FIRST: Line = ((0, 0),)
@@ -130,7 +130,7 @@ class Database(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     @property
     def password(self) -> str:
-        """For replication."""
+        """The password for replication."""
         return _derived("password", self.secret)[:32]
 
 

@@ -50,5 +50,5 @@ class SshKey(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     @property
     def authorized_line(self) -> str:
-        """For the server's `authorized_keys`. It allows nothing but SFTP."""
+        """The line for the server's `authorized_keys`. It allows nothing but SFTP."""
         return f'restrict,command="internal-sftp" {self.public} raftyard'

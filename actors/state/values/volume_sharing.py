@@ -1,4 +1,4 @@
-"""Which services may write to the same volume or directory (`state/services/volume_sharing.py`)."""
+"""Describes which services may write to the same volume or directory (`state/services/volume_sharing.py`)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ class DeclaredVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True)
     since_index: int = 0
     """0: since before hosts looked for other writers."""
     until_index: int | None = None
-    """None: it still does."""
+    """None while the service still declares the volume."""
 
     def ended_before(self, other: DeclaredVolume) -> bool:
         return self.until_index is not None and self.until_index <= other.since_index

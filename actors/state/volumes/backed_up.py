@@ -1,4 +1,4 @@
-"""Which volumes have settings for backups."""
+"""Finds the volumes that have backup settings."""
 
 from __future__ import annotations
 

@@ -48,7 +48,8 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
 
 
 def _with_access(record: BackupRecord, access: str) -> BackupRecord:
-    """With other credentials, earlier failures say nothing, and neither does an answer that there are no backups."""
+    """Record the credentials in use. If they have changed, earlier failures say nothing, and neither does an answer
+    that there are no backups."""
     if record.access not in ("", access):
         snapshots = record.snapshots if record.may_have_backups else None
         record = msgspec.structs.replace(record, snapshots=snapshots, problem="")

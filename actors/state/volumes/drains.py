@@ -1,4 +1,4 @@
-"""Which volume leaves a draining node next, if its user wants that, and where it goes."""
+"""Decides which volume leaves a draining node next, and where it goes, if the user has asked to move volumes."""
 
 from __future__ import annotations
 

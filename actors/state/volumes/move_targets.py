@@ -1,4 +1,5 @@
-"""Which volumes have to move together, and whether the replicas that use them could run on another engine."""
+"""Determines which volumes have to move together, and whether the replicas that use them could run on another
+engine."""
 
 from __future__ import annotations
 
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def connected(tables: ClusterTables, volume: str) -> tuple[str, ...]:
-    """This volume, and all others with data that replicas use together with it, directly or through others."""
+    """List this volume, and all others with data that replicas use together with it, directly or through others."""
     known = {name: None for name in tables.volumes.known_volumes() if tables.volumes.copies(name)}
     groups = [group for service in tables.services for _, group in _used_together(service, known)]
     groups += [pool.volumes for pool in tables.volumes.pools.values()]

@@ -189,7 +189,7 @@ def _fail(tables: ClusterTables, change: Change, move: VolumeMove, why: str) -> 
 
 
 def _discard(tables: ClusterTables, change: Change, move: VolumeMove) -> None:
-    """Have the incomplete copies deleted."""
+    """Order the deletion of a move's incomplete copies."""
     id = move.id if tables.rules >= Rules.MOVES_DISCARD_OWN_COPIES else 0
     for volume in move.volumes:
         _leave(tables, change, move.target, volume, is_kept=False, move=id)

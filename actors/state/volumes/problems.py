@@ -82,7 +82,7 @@ def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
 
 
 def _missing(tables: ClusterTables, name: str) -> DataProblem | None:
-    """None while its backups are being listed."""
+    """Report a volume whose data is missing. None while its backups are being listed."""
     record = tables.backups.get(name)
     if record is None or not (record.is_listed or record.problem):
         return None

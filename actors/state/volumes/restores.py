@@ -112,7 +112,7 @@ def target_after_loss(tables: ClusterTables, name: str) -> str:
 
 
 def _discard(tables: ClusterTables, job: BackupJob, name: str) -> None:
-    """Have what the job has copied to a new place deleted."""
+    """Order the deletion of what the job has copied to a new place."""
     new = tables.volumes.moving.leftovers.get((job.engine, name))
     if new is not None and new.id == job.id:
         tables.volumes.moving.leftovers[job.engine, name] = msgspec.structs.replace(new, is_kept=False)

@@ -1,6 +1,7 @@
 """When data goes back in time, the jobs that services depend on, such as migrations, no longer count as done.
 
-Ages are compared on the cluster clock, which may lose time but never gains any. In doubt, a job therefore runs again.
+Ages are compared on the cluster clock, which may lose time but never gains any. If in doubt, a job therefore runs
+again.
 """
 
 from __future__ import annotations

@@ -54,7 +54,7 @@ class OlderDrains:
         return judge_drains([gather_drain(name) for name in names], voters)
 
     def _read_dns(self) -> DnsList | None:
-        """Only cluster 0 decides whether a host takes visitors."""
+        """Read the DNS records from cluster 0, which alone decides whether a host takes visitors."""
         with suppress(TooOld):  # The server has no managed DNS yet.
             return cast("DnsList", self._client.ask_server("GET", "dns")) if self._client.cluster == "0" else None
         return None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from typing import Literal
 
 from raftyard.actors.errors import UnknownService
 from raftyard.actors.responses import ChangedService, ProblemView, RolloutView
