@@ -42,6 +42,10 @@ _NAMES = {
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}
 __all__ = list(_HOME)
 
+_sometimes_collectors: list[dict[str, bool]] = []
+"""One for each pytest session: whether each `sometimes` of the current test has held. The plugin cannot know the
+simulations that a test creates."""
+
 if not typing.TYPE_CHECKING:  # Otherwise, a type checker would accept every name, including misspelt ones.
 
     def __getattr__(name):

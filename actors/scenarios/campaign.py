@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import FIRST_COMPLETED, Executor, Future, wait
 from itertools import islice
 from threading import Lock
@@ -39,11 +39,20 @@ class Campaign(msgspec.Struct, kw_only=True):
     wall_s: float = 0.0
     failures: list[tuple[int, str, str]] = []
     warnings: tuple[str, ...] = ()
-    """Those of one of the seeds that have any."""
+    """The warnings of one seed, if any seed has some."""
+    sometimes: dict[str, int] = {}
+    """For each `sometimes` step: the number of seeds with which its condition has held."""
+
+    @property
+    def unmet(self) -> list[str]:
+        """The `sometimes` steps that have held with no seed. Empty until all seeds have run."""
+        if self.done < self.seeds:
+            return []
+        return [name for name, held in self.sometimes.items() if not held]
 
     @property
     def passed(self) -> bool:
-        return not self.failures
+        return not self.failures and not self.unmet
 
     @property
     def rate(self) -> float:
@@ -61,6 +70,7 @@ class _Result(msgspec.Struct, frozen=True):
     virtual_s: float
     failures: list[tuple[int, str, str]]
     warnings: tuple[str, ...] = ()
+    sometimes: dict[str, int] = {}
 
 
 def run_campaign(
@@ -99,6 +109,7 @@ def run_campaign(
             campaign.virtual_s += result.virtual_s
             campaign.failures += result.failures
             campaign.warnings = campaign.warnings or result.warnings
+            _add_counts(campaign.sometimes, result.sometimes)
         campaign.failures.sort()
         campaign.wall_s = time.monotonic() - began
         progress(campaign)
@@ -111,6 +122,11 @@ def run_campaign(
         else:
             begin(len(finished))
     return campaign
+
+
+def _add_counts(totals: dict[str, int], counts: Mapping[str, int]) -> None:
+    for name, count in counts.items():
+        totals[name] = totals.get(name, 0) + count
 
 
 def _batches(seeds: range) -> Iterator[tuple[int, int]]:
@@ -155,14 +171,16 @@ def _played(text: str, file: str, seeds: range, clock: str | None, stop_at: int 
     scenario = read_scenario(text, file)
     done, cpu_s, virtual_s, warnings = 0, 0.0, 0.0, tuple[str, ...]()
     failures: list[tuple[int, str, str]] = []
+    sometimes: dict[str, int] = {}
     for seed in seeds:
         outcome = play(scenario, seed=seed, clock=clock)
         done += 1
         cpu_s += outcome.cpu_s
         virtual_s += outcome.t_ns / 1e9
         warnings = warnings or outcome.warnings
+        _add_counts(sometimes, outcome.sometimes)
         if outcome.failure is not None:
             failures.append((seed, outcome.failure.promise, outcome.failure.reason.splitlines()[0]))
             if len(failures) == stop_at:
                 break
-    return _Result(done, cpu_s, virtual_s, failures, warnings)
+    return _Result(done, cpu_s, virtual_s, failures, warnings, sometimes)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from ..parsing.yaml_document import Mistake
 from ..requests import MAX_OUTAGE_S
 from .document import WrongScenario
-from .format import FAULTS, Scenario, Step, VolumeRestore, shown_argument
+from .format import CHECKS, FAULTS, Scenario, Step, VolumeRestore, shown_argument
 from .quantities import ns_of
 from .stage import CLUSTER
 
 _INSIDE = ("crash", "restart", "pause", "resume", "wipe", "disk", "engine", "clock", "reboot", "break")
 """The verbs that need access to the cluster's process."""
-_HARMLESS = ("wait", "log", "eventually", "expect", "never", "read", "heal", "backup")
+_HARMLESS = (*CHECKS, "wait", "log", "read", "heal", "backup")
 _PASSING = (*FAULTS, "transfer")
 """Their effect ends with the scenario."""
 _UNSUPPORTED = "is not supported on an existing cluster"

@@ -526,10 +526,17 @@ VERBS: dict[str, Verb] = {
     "wait": Verb(Duration, (), "let time pass"),
     "eventually": Verb(Condition | Expectation, ("within",), "wait until the condition is true, for 10s or `within`"),
     "never": Verb(Condition | Expectation, ("for",), "fail if the condition becomes true, for a time or until the end"),
+    "sometimes": Verb(
+        Condition | Expectation,
+        ("for",),
+        "fail a campaign unless the condition becomes true with some seed, within a time or before the end",
+    ),
     "expect": Verb(Condition | Expectation, (), "fail unless the condition is true now"),
     "log": Verb(str, (), "write a message to the event log"),
 }  # fmt: skip
-FAULTS = tuple(name for name, verb in VERBS.items() if "for" in verb.modifiers and name != "never")
+CHECKS = ("eventually", "never", "sometimes", "expect")
+"""The verbs whose argument is a condition."""
+FAULTS = tuple(name for name, verb in VERBS.items() if "for" in verb.modifiers and name not in CHECKS)
 MODIFIERS: dict[str, Any] = {
     "at": Duration,
     "for": Duration,
@@ -557,7 +564,7 @@ class Step(msgspec.Struct, frozen=True, kw_only=True, rename={"for_": "for", "in
     repeat: int | Repeat = 1
     in_: str | None = None
     condition: Any = None
-    """The compiled condition of eventually, never and expect."""
+    """The compiled condition of a check."""
     project: Any = None
     """What was read for a `deploy` with a path: a LoadedProject."""
 

@@ -28,6 +28,7 @@ from .checkers import CHECKERS
 from .document import WrongScenario, nearest
 from .expressions import Expression, WrongExpression
 from .format import (
+    CHECKS,
     EFFECTS,
     FAULTS,
     FOR_ALL,
@@ -369,7 +370,7 @@ class _Reader:
                 self._partition(argument, path)
             case "label":
                 self._labels(argument, path)
-            case "eventually" | "never" | "expect":
+            case _ if verb in CHECKS:
                 if isinstance(argument, str):
                     return self._condition(argument, path)
                 return self._expectation(argument, path)
@@ -383,7 +384,7 @@ class _Reader:
         if verb == "label":
             for target in said:
                 self._target(target, (*path, target), key=True)
-        if verb in ("eventually", "never", "expect"):
+        if verb in CHECKS:
             roles, leader = said.get("roles"), said.get("leader")
             for node in roles if isinstance(roles, dict) else ():
                 self._node(node, (*path, "roles", node), key=True)

@@ -3,10 +3,12 @@
     def test_the_service_survives(cluster):
         cluster.eventually("leader is not None")
         cluster.submit({"container": {"name": "web", "replicas": 10}}, within="5s")
-        cluster.isolate("leader")
-        cluster.eventually(replicas={"web": 10}, within="5s")
+        with cluster.isolate("leader"):
+            cluster.wait("5s")  # Until the cluster has noticed the fault, every check would see the old state.
+            cluster.expect(replicas={"web": 10})
 
 `--scenario-seeds N` runs every file, and every test with the fixture, with N seeds (starting at `--scenario-seed`).
+If a `sometimes` holds with none of them, the seed that ends last reports an error.
 An actor that crashes fails the test, unless the test has the marker `expect_crash` or gets the exception itself.
 So does a wait that virtual time refuses, even if the program catches the exception.
 The plugin is part of every pytest run where Raftyard is installed, so it imports nothing before it is needed.
@@ -19,17 +21,23 @@ from __future__ import annotations
 
 import re
 import warnings
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from ..crashes import collectors
+from . import _sometimes_collectors
+
+if TYPE_CHECKING:
+    from .reports.seed_tally import SeedTally
 
 _END = ".scenario.yaml"
 _FAILED_BY = pytest.StashKey[BaseException]()
 _CRASHES = pytest.StashKey[dict[int, tuple[str, BaseException]]]()
+_SOMETIMES = pytest.StashKey[dict[str, bool]]()
 _MAX_CRASHES_SHOWN = 3
 
 
@@ -60,16 +68,24 @@ def _keep_bytecode(pluginmanager: pytest.PytestPluginManager) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Start to collect crashes."""
+    """Start to collect crashes, and the results of `sometimes`."""
     config.addinivalue_line("markers", "expect_crash(raises=BaseException): Raftyard actors may crash with this error")
     config.stash[_CRASHES] = {}
     if config.getini("fail_on_actor_crash"):
         collectors.append(config.stash[_CRASHES])
         config.add_cleanup(_stop_collecting)
+    config.stash[_SOMETIMES] = {}
+    _sometimes_collectors.append(config.stash[_SOMETIMES])
+    config.add_cleanup(_stop_collecting_sometimes)
+    config.pluginmanager.register(_SeedCampaigns(config), "raftyard-seed-campaigns")
 
 
 def _stop_collecting() -> None:
     collectors.pop()
+
+
+def _stop_collecting_sometimes() -> None:
+    _sometimes_collectors.pop()
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
@@ -118,6 +134,7 @@ class ScenarioItem(pytest.Item):
 
         outcome = play(read_scenario_file(self.path), seed=self.seed)
         self.user_properties += [("seed", outcome.seed), ("digest", outcome.digest)]
+        self.config.stash[_SOMETIMES].update(outcome.sometimes)
         if outcome.failure is not None:
             lines = "\n".join(event_line(event) for event in outcome.events[-200:])
             self.add_report_section("call", "events", lines)
@@ -139,6 +156,86 @@ class ScenarioItem(pytest.Item):
 
 class _Failed(AssertionError):
     """The report of a failed run."""
+
+
+class _SeedCampaigns:
+    """Treats the seeds of each test as a campaign, which fails if a `sometimes` holds with none of them.
+
+    The process that runs a test attaches its results to the last report. They are counted where all reports arrive,
+    which under xdist is another process.
+    """
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._campaigns: dict[str, str] = {}
+        """The name of the campaign of each test that has a seed, by node ID."""
+        self._variants: Counter[tuple[str, object]] = Counter()
+        self._collected: Counter[str] = Counter()
+        self._done: Counter[str] = Counter()
+        self._passed: Counter[str] = Counter()
+        self._failed_tests: set[str] = set()
+        self._tallies: dict[str, SeedTally] = {}
+
+    def pytest_itemcollected(self, item: pytest.Item) -> None:
+        """Group the tests that only differ in their seed. Tests that `-k` or `--lf` will deselect count, too."""
+        parameters = getattr(getattr(item, "callspec", None), "params", {})
+        if isinstance(item, ScenarioItem):
+            seed = item.seed
+        elif "cluster_seed" in parameters:
+            seed = parameters["cluster_seed"]
+        else:
+            return
+        name = item.nodeid.removesuffix(item.name) + getattr(item, "originalname", item.name.partition("[seed-")[0])
+        # Each seed meets the sets of other parameters in the same order.
+        self._variants[name, seed] += 1
+        if self._variants[name, seed] > 1:
+            name += f" (parameter set {self._variants[name, seed]})"
+        self._campaigns[item.nodeid] = name
+        self._collected[name] += 1
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, Any]:
+        report = yield
+        if report.when != "teardown":
+            return report
+        results = self._config.stash[_SOMETIMES]
+        if campaign := self._campaigns.get(item.nodeid):
+            seeds = max(self._collected[campaign], self._config.getoption("--scenario-seeds"))
+            report.raftyard_seed = campaign, seeds, dict(results)
+        elif results:
+            report.raftyard_seed = item.nodeid, 1, dict(results)
+        results.clear()
+        return report
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_logreport(self, report: Any) -> Generator[None, None, None]:
+        """Count a seed before other plugins see its report, which may become a failure."""
+        if report.failed:
+            self._failed_tests.add(report.nodeid)
+        if hasattr(report, "raftyard_seed") and not hasattr(self._config, "workerinput"):
+            self._count_seed(report, *report.raftyard_seed)
+        return (yield)
+
+    def _count_seed(self, report: Any, campaign: str, seeds: int, results: dict[str, bool]) -> None:
+        self._done[campaign] += 1
+        if report.nodeid not in self._failed_tests:
+            self._passed[campaign] += 1
+        if results and campaign not in self._tallies:
+            from .reports.seed_tally import SeedTally
+
+            self._tallies[campaign] = SeedTally(seeds)
+        if tally := self._tallies.get(campaign):
+            tally.add_seed(results)
+            if reason := tally.why_failed(self._passed[campaign]):
+                report.outcome = "failed"
+                report.longrepr = reason
+
+    def pytest_terminal_summary(self, terminalreporter: Any) -> None:
+        if self._tallies:
+            terminalreporter.section("sometimes")
+        for campaign in sorted(self._tallies):
+            for line in self._tallies[campaign].describe(self._done[campaign]):
+                terminalreporter.line(f"{campaign}: {line}")
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

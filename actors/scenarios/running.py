@@ -90,6 +90,8 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     """Which of its hosts are still off the network, and for how long."""
     warnings: tuple[str, ...] = ()
     """The checks that have passed before a fault or a change could take effect, and changes that did not settle."""
+    sometimes: dict[str, bool] = {}
+    """Whether the condition of each `sometimes` has held, by step. Only a campaign fails because of them."""
 
     @property
     def passed(self) -> bool:
@@ -184,8 +186,14 @@ class _Run:
             url=self.url,
             not_mended=tuple(sim.not_mended()),
             outages=tuple(sim.list_outages()),
+            sometimes=self._collect_sometimes(sim),
             warnings=(*(() if failure else self.warnings), *dict.fromkeys(noticed)),
         )
+
+    def _collect_sometimes(self, sim: Simulation) -> dict[str, bool]:
+        """Include the steps that a failed run has not reached, so that all seeds list the same ones."""
+        names = [str(step) for step in self.scenario.steps if step.verb == "sometimes"]
+        return {name: sim.sometimes_held.get(name, False) for name in names}
 
     def _list_notes(self, sim: Simulation) -> Iterator[str]:
         by_reason: dict[str, list[str]] = {}
@@ -315,6 +323,8 @@ def _carry_out(sim: Simulation, step: Step) -> None:
             sim.read(argument.key, via=argument.via, **words)
         case (("disk" | "engine" | "clock"), _):
             getattr(sim, verb)(**{name: value for name, value in _fields(argument) if value is not None}, **words)
+        case "sometimes", _:
+            sim._play_sometimes(str(step), step.condition or argument, step.for_)
         case (("eventually" | "never" | "expect"), _):
             wanted = argument if isinstance(argument, Expectation) else step.condition
             getattr(sim, verb)(wanted, **words)

@@ -4,7 +4,8 @@
         sim.eventually("leader is not None")
         sim.submit({"container": {"name": "web", "replicas": 10}}, within="5s")
         with sim.isolate("leader"):
-            sim.eventually(replicas={"web": 10}, within="5s")
+            sim.wait("5s")  # The cluster needs time to notice a fault.
+            sim.expect(replicas={"web": 10})
         sim.settle()
 
 At the end of the block, all properties are checked for the last time. With `clock="live"`, this runs in real time.

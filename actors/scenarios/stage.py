@@ -3,12 +3,13 @@ verbs are in verbs/, and `Simulation` (simulation.py) combines them."""
 
 from __future__ import annotations
 
+import sys
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from heapq import heappop, heappush
-from types import TracebackType
+from types import FrameType, TracebackType
 from typing import Any, Self, TypeVar
 
 from msgspec.structs import replace
@@ -64,6 +65,19 @@ def failing_step(what: str) -> Iterator[None]:
         raise StepFailed(f"{what}: {error}") from None
     except RaftyardError as error:
         raise StepFailed(f"{what}: {error}" + (f" ({error.hint})" if error.hint else "")) from error
+
+
+def find_caller() -> tuple[FrameType, int]:
+    """Return the innermost frame of the user's program, and how many frames it is above the calling function."""
+    frame, depth = sys._getframe(1), 0
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith("raftyard."):
+        frame, depth = frame.f_back, depth + 1
+    return frame, depth
+
+
+def _warn_caller(text: str) -> None:
+    _, depth = find_caller()
+    warnings.warn(text, stacklevel=depth + 1)
 
 
 class Stage(Targets):
@@ -148,8 +162,8 @@ class Stage(Targets):
         self._agenda: list[tuple[int, int, Callable[[], None]]] = []
         self._count = 0
         self._open_changes = OpenChanges(self)
-        self.warn: Callable[[str], object] = partial(warnings.warn, stacklevel=2)
-        """Is told why a check may have passed by accident."""
+        self.warn: Callable[[str], object] = _warn_caller
+        """Reports why a check may have passed by accident."""
         self._faults: list[Fault] = []
         """On an existing cluster: all faults that were started."""
 

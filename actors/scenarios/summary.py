@@ -7,6 +7,7 @@ import shlex
 from ..parsing.printable import printable
 from ..system import Event
 from .checkers import CHECKERS
+from .checkers.sometimes import describe_run
 from .quantities import text_of
 from .running import Outcome
 
@@ -56,6 +57,7 @@ def told(outcome: Outcome, *, with_events: bool = False) -> str:
     )
     lines.append(f"  events sha256:{outcome.digest}")
     lines += _not_watched(outcome)
+    lines += [f"  {describe_run(name, has_held=has_held)}" for name, has_held in outcome.sometimes.items()]
     lines += [f"  {note}" for note in outcome.notes]
     lines += [f"  warning: {warning}" for warning in outcome.warnings]
     if outcome.not_mended:

@@ -216,12 +216,12 @@ def _campaign(scenario: Scenario, options: dict[str, Any]) -> bool:
         except Stopped as stopped:
             shown.end()
             _tell_campaign(f"stopped by {stopped}:", scenario, first, shown.campaign)
-            if shown.campaign.done and shown.campaign.passed:
+            if shown.campaign.done and not shown.campaign.failures:
                 click.echo("  all seeds so far passed; the others were not run")
             sys.exit(stopped.exit_code)
         shown.end()
         _tell_campaign("passed " if campaign.passed else "FAILED ", scenario, first, campaign)
-        if not campaign.passed:
+        if campaign.failures:
             try:
                 _shrink(scenario, campaign.failures[0][0], options["shrunk"])
             except Stopped as stopped:
@@ -231,17 +231,23 @@ def _campaign(scenario: Scenario, options: dict[str, Any]) -> bool:
 
 
 def _tell_campaign(how: str, scenario: Scenario, first: int, campaign: Campaign) -> None:
+    from raftyard.actors.scenarios.checkers.sometimes import UNMET_ADVICE, describe_count
+
     kind = "real" if scenario.clock == "live" else "virtual"
     click.echo(f"{how} {scenario.title}")
     click.echo(
         f"  {campaign.done} of {campaign.seeds} seeds from {first}, {campaign.rate:.1f} per second, "
         f"{campaign.virtual_s:.0f} s of {kind} time, {campaign.cpu_s:.1f} s of CPU"
     )
+    for name, held in campaign.sometimes.items():
+        click.echo(printable(f"  {describe_count(name, held, campaign.done)}"))
     for warning in campaign.warnings:
         click.echo(printable(f"  warning: {warning}"))
-    if not campaign.passed:
+    if campaign.failures:
         seed, promise, reason = campaign.failures[0]
         click.echo(f"  seed {seed} violated {promise}: {reason}")
+    elif campaign.unmet:
+        click.echo(printable(f"  violated {campaign.unmet[0]}: {UNMET_ADVICE}"))
 
 
 def _shrink(scenario: Scenario, seed: int, wanted: Path | None) -> None:

@@ -154,6 +154,10 @@ class _LockedFault(Fault):
     def is_mended(self) -> bool:
         return self._fault.is_mended
 
+    def __getattr__(self, name: str) -> Any:
+        """Pass on what a subclass of Fault adds, such as `has_held`."""
+        return getattr(self._fault, name)
+
 
 def _clock_is_taken() -> Conflict:
     return Conflict("a program controls this clock", "call yard.wait there, or use raftyard serve --clock virtual")

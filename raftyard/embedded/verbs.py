@@ -101,6 +101,7 @@ class Verbs(Client, ABC):
     expect = _Staged(lambda verbs: verbs.expect)
     eventually = _Staged(lambda verbs: verbs.eventually)
     never = _Staged(lambda verbs: verbs.never)
+    sometimes = _Staged(lambda verbs: verbs.sometimes)
     always = _Staged(lambda verbs: verbs.always)
     read = _Staged(lambda verbs: verbs.read)
     write = _Staged(lambda verbs: verbs.write)

@@ -43,7 +43,7 @@ def junit_xml(outcomes: Sequence[Outcome]) -> bytes:
             message = f"{outcome.failure.promise}: {outcome.failure.reason.splitlines()[0]}"
             failure = ElementTree.SubElement(case, "failure", message=_clean(message), type="PromiseBroken")
             failure.text = _clean(told(outcome))
-        elif outcome.warnings:
+        elif outcome.warnings or outcome.sometimes:
             ElementTree.SubElement(case, "system-out").text = _clean(told(outcome))
     ElementTree.indent(suites)
     return bytes(ElementTree.tostring(suites, encoding="utf-8", xml_declaration=True)) + b"\n"

@@ -1,19 +1,22 @@
-"""Verbs for conditions: now, in time, or never."""
+"""Verbs for conditions: now, in time, always, never, or sometimes."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection
 from inspect import iscode
+from pathlib import Path
 from typing import Any, get_args
 
+from .. import _sometimes_collectors
 from ..checkers.open_changes import has_update
+from ..checkers.sometimes import Sometimes
 from ..document import nearest
 from ..expressions import Expression
 from ..format import Expectation, Role, shown_argument
 from ..operator_view import OperatorView, Status, StatusReader, Subject
 from ..quantities import ns_of
-from ..stage import Fault, Stage, StepFailed
+from ..stage import CLUSTER, Fault, Stage, StepFailed, find_caller
 from ..views import ServiceView, View
 from ..watch import NOTHING_CHECKED
 
@@ -108,6 +111,8 @@ class ConditionVerbs(Stage):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._status_readers: dict[str, StatusReader] = {}
+        self.sometimes_held: dict[str, bool] = {}
+        """Whether each `sometimes` has held so far, by a name that is the same for all seeds."""
         self._waits = 0
         """How often an `eventually` was found to be false."""
 
@@ -210,6 +215,53 @@ class ConditionVerbs(Stage):
             return self._why_vacuous(check)
 
         return self._demand(f"always: {check}", lambda: self._why_not(check), why_vacuous)
+
+    def sometimes(
+        self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any
+    ) -> Sometimes:
+        """From now on, note whether the condition becomes true, for some time or until the result is undone. One run
+        does not fail if it never does, but pytest with `--scenario-seeds` fails if that happens with every seed."""
+        check = self._prepare(wanted, expected)
+        # The line tells equal conditions apart, even if some seeds skip one of them.
+        frame, _ = find_caller()
+        place = f"{Path(frame.f_code.co_filename).name}:{frame.f_lineno}"
+        where = "" if self.cluster == CLUSTER else f" in {self.cluster}"
+        return self._watch_sometimes(f"{place} (sometimes: {check}{where})", check, for_, _sometimes_collectors)
+
+    def _play_sometimes(self, name: str, wanted: Test, for_: str | None) -> None:
+        """Carry out a step of a file, whose result is in the `Outcome`."""
+        self._watch_sometimes(name, self._prepare(wanted, {}), for_, [])
+
+    def _watch_sometimes(
+        self, name: str, check: _Check, for_: str | float | None, collectors: list[dict[str, bool]]
+    ) -> Sometimes:
+        for_ns = None if for_ is None else ns_of(for_)
+        records = [self.sometimes_held, *collectors]
+        for record in records:
+            record.setdefault(name, False)
+        has_held = False
+
+        def evaluate() -> None:
+            nonlocal has_held
+            if not has_held and self._is_true(check):
+                has_held = True
+                for record in records:
+                    record[name] = True
+
+        def why_vacuous() -> str | None:
+            evaluate()
+            if has_held:
+                self._warn_if_empty("sometimes", check)
+                return self._why_vacuous(check)
+            if unknown := self._find_unknown_subject(check):
+                self.warn(f"sometimes: {check} did not hold, and {unknown}")
+            return None
+
+        evaluate()
+        watched = self._demand(f"sometimes: {check}", evaluate, why_vacuous)
+        if for_ns is not None:
+            self.later(for_ns, watched.undo)
+        return Sometimes(watched.undo, name, lambda: has_held)
 
     def _demand(self, name: str, why: Callable[[], str | None], why_vacuous: Callable[[], str | None]) -> Fault:
         """The name includes the text, because each condition is a separate property."""

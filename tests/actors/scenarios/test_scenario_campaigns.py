@@ -28,6 +28,7 @@ pytestmark = pytest.mark.release("long-tests")
 # Who leads is chance, so it is node_0 on one seed of five.
 SHORT = "scenario: short\nversion: 1\nsteps:\n  - wait: 1s\n"
 CHANCE = "scenario: luck\nversion: 1\nsteps:\n  - eventually: leader is not None\n  - expect: leader != 'node_0'\n"
+CHANCE += "  - sometimes: leader == 'node_1'\n"
 
 
 class Here:
@@ -135,7 +136,9 @@ def test_a_campaign_runs_on_a_dask_cluster_with_the_same_result():
         distributed.Client(local.scheduler_address) as client,
     ):
         campaign = run_campaign(CHANCE, "f.yaml", range(40), client.get_executor(pure=False), stop_at=None)
-    assert campaign.failures == run_campaign(CHANCE, "f.yaml", range(40), Here(), stop_at=None).failures
+    here = run_campaign(CHANCE, "f.yaml", range(40), Here(), stop_at=None)
+    assert (campaign.failures, campaign.sometimes) == (here.failures, here.sometimes)
+    assert 0 < campaign.sometimes["step 3 (sometimes: leader == 'node_1')"] < 40
 
 
 @pytest.mark.parametrize(

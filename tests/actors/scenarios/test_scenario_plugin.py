@@ -209,3 +209,36 @@ def test_an_actor_that_crashes_fails_the_test_unless_it_is_expected(pytester: py
     assert "the actor 'fragile' crashed: ValueError('dropped it')" in text and "in on_receive" in text
     unchecked = pytester.runpytest_inprocess("-o", "fail_on_actor_crash=false", "-k", "fails_ and not nobody")
     unchecked.assert_outcomes(passed=5)
+
+
+SOMETIMES = """\
+import pytest
+
+@pytest.mark.parametrize("cluster", [{"nodes": 1}], indirect=True)
+@pytest.mark.parametrize("lucky", [1, 99])
+def test_luck(cluster, cluster_seed, lucky):
+    cluster.sometimes(lambda view: cluster_seed == lucky)
+"""
+
+
+@pytest.mark.parametrize("processes", ["-n0", "-n2"])
+def test_a_sometimes_that_holds_with_no_seed_fails_the_session(folder: Path, processes: str):
+    (folder / "one.scenario.yaml").write_text(f"{PASSES}  - sometimes: {{leaders: 3}}\n")
+    (folder / "test_mine.py").write_text(SOMETIMES)
+
+    shown = run(folder, processes, "--scenario-seeds", "3", "--junit-xml", "report.xml")
+
+    assert "9 passed, 2 errors" in shown
+    assert "one.scenario.yaml::one: step 2 (sometimes: {leaders: 3}) held for 0 of 3 seeds" in shown
+    assert "test_luck: test_mine.py:6 (sometimes: <lambda>) held for 1 of 3 seeds" in shown
+    assert "test_luck (parameter set 2): test_mine.py:6 (sometimes: <lambda>) held for 0 of 3 seeds" in shown
+    assert len(ElementTree.parse(folder / "report.xml").findall(".//error")) == 2
+
+
+@pytest.mark.parametrize("words", [[], ["--scenario-seeds", "3", "-k", "seed-1"]])
+def test_a_single_seed_only_reports_a_sometimes(pytester: pytest.Pytester, folder: Path, words: list[str]):
+    (folder / "one.scenario.yaml").write_text(f"{PASSES}  - sometimes: {{leaders: 3}}\n")
+
+    ran = pytester.runpytest_inprocess(*words)
+
+    assert ran.ret == 0 and "did not hold with this seed" in ran.stdout.str()

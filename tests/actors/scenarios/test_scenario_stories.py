@@ -57,6 +57,18 @@ def test_a_story_passes_on_many_seeds(name: str):
         assert outcome.passed, told(outcome)
 
 
+@pytest.mark.campaign
+@pytest.mark.parametrize("name", [name for name in NAMES if "sometimes:" in stories()[name].read_text()])
+def test_a_story_that_depends_on_chance_meets_its_subject(name: str):
+    read = read_scenario_file(stories()[name])
+    unmet = {str(step) for step in read.steps if step.verb == "sometimes"}
+    seed = SEED
+    while unmet and seed < SEED + 20:
+        unmet -= {step for step, has_held in play(read, seed=seed).sometimes.items() if has_held}
+        seed += 1
+    assert not unmet
+
+
 @pytest.mark.release("real-time")
 def test_every_story_passes_on_the_live_clock(caplog: pytest.LogCaptureFixture):
     """Several at a time, because they mostly wait. They promise times, and need an idle machine."""

@@ -77,6 +77,7 @@ ARGUMENTS: dict[str, list[Any]] = {
     "wait": ["1s"],
     "eventually": ["leader is not None", {"replicas": {"web": 3}, "leader": "node_1", "leaders": 1, "nodes": 5}],
     "never": ["leader is None"],
+    "sometimes": ["leader is None"],
     "expect": ["leader is not None", {"roles": {"node_1": "leader"}}],
     "log": ["here"],
     "backup": ["shop_data", ["shop_data", "shop_files"]],

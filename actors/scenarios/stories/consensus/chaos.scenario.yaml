@@ -11,6 +11,11 @@ always: [raft, at-most-one-leader-per-term, committed-never-lost,
   linearizable, durable-stays-durable]
 steps:
   - eventually: leader is not None
+  - sometimes: happened('leader-elected') > 1
+  - sometimes: any(n.role == 'down' for n in nodes) and any(link.cut for link in links)
+    name: a node is down while a link is cut
+  - sometimes: max(n.last for n in nodes) - min(n.last for n in nodes if n.role != 'down') > 10
+    name: a running node falls far behind
 chaos:
   for: 20s
   clients: 3

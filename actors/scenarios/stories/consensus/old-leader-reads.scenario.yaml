@@ -17,6 +17,7 @@ steps:
     within: 2s
   - isolate: leader
     for: 10s
+  - sometimes: count(n.role == 'leader' for n in nodes) == 2
   - write: {x: 2}
     within: 5s
   - read: {key: x, via: node_0}

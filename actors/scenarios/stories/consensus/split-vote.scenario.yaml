@@ -8,6 +8,8 @@ about: >
 cluster: {nodes: 4, links: {delay: 15ms, jitter: 15ms}, raft: {election_min: 150ms, election_max: 170ms, pre_vote: false}}
 always: [raft, at-most-one-leader-per-term, committed-never-lost]
 steps:
+  - sometimes: max(n.term for n in nodes) > happened('leader-elected') + 1
+    name: a term ends without a leader
   - eventually: leader is not None
     within: 30s
   - crash: all

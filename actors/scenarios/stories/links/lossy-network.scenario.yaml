@@ -20,4 +20,6 @@ steps:
   - write: {a: 5, b: 6}
   - read: a
   - read: {key: b, via: follower}
+  - sometimes: happened('node-down') > 0
+    name: so many heartbeats are lost that a node is declared down
   - wait: 20s

@@ -14,6 +14,7 @@ steps:
     within: 5s
   - partition: majority
     for: 8s
+  - sometimes: count(n.role == 'leader' for n in nodes) == 2
   - submit: {container: {name: web, replicas: 20}}
   - eventually: happened('leader-elected') == 2
     within: 2s
