@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -27,8 +27,9 @@ from .frontdoor.history.recorder import forward_events
 from .host.data_lock import DataLock
 from .host.disk_probe import DiskProbe
 from .host.home import Home
-from .host.host import ESSENTIAL, DestroyData, Host
+from .host.host import ESSENTIAL, Host
 from .host.pending_writes import RETRY_S
+from .host.removals import DestroyData
 from .messages import (
     HOST,
     NOBODY,
@@ -51,16 +52,17 @@ from .messages import (
 )
 from .messages.disks import DISK_PROBE
 from .replicas.desired_replicas import RuntimeOffer, key_cluster
-from .requests import CreateClusterRequest, ListClusters, RemoveClusterRequest, Request
+from .requests import CreateClusterRequest, DescribeCluster, ListClusters, RemoveClusterRequest, Request
 from .responses import Done
 from .state.values import commands
 from .storage.base import DiskUnwritable, StorageBroken
-from .system import Actor, Promise, System, Terminated
+from .system import Actor, Answered, Promise, System, Terminated
 from .transport.host_table import HostTable
 
 __all__ = ["Orchestrator", "OrchestratorSettings", "find_homes", "first_cluster", "start_orchestrator"]
 
 RECORD_S = 8.0
+DESCRIBE_S = 1.0
 HOST_AGAIN_S = 0.01
 
 ClusterCommand = commands.CreateCluster | commands.ReplaceCluster | commands.RemoveCluster
@@ -92,6 +94,7 @@ def start_orchestrator(
         settings.websites,
         settings.sender,
         settings.hosts,
+        homes["0"],
         restart=ESSENTIAL,
     )
     if settings.host_disk is not None:
@@ -116,6 +119,15 @@ class _Expired(Message, frozen=True, kw_only=True, gc=False):
     ref: int
 
 
+class _Expected(NamedTuple):
+    """A request that waits until the actors match the log entry with this index."""
+
+    cluster: str
+    log_index: int
+    is_removal: bool
+    promise: Promise[Done]
+
+
 class Orchestrator(Actor):
     """All clusters in this process. `homes` outlives the actor and contains what its clusters need after a restart."""
 
@@ -135,8 +147,8 @@ class Orchestrator(Actor):
         """The clusters that start once their FailedCluster has ended."""
         self._next_ref = 0
         self._recording: dict[int, Promise[int]] = {}
-        self._expected: list[tuple[str, int | None, Promise[Done]]] = []
-        """Requests that wait until a cluster runs with a version, or for None until it has ended."""
+        self._describing: dict[int, Promise[list[str] | None]] = {}
+        self._expected: list[_Expected] = []
         self._reserved: set[str] = set()
         self._nesting = NestedClusterManager(self, homes, self._hosts, self._has_files)
 
@@ -151,16 +163,17 @@ class Orchestrator(Actor):
         """Handle a message according to its class."""
         match message:
             case ListClusters():
-                return tuple(sorted(self._homes, key=_sort_key))
+                return tuple(self._list_clusters())
             case AskClusters(ref=ref, reply_to=asker):
-                clusters = sorted(self._homes, key=_sort_key)
-                self.context.send(asker, NodeAnswer(ref=ref, node=ORCHESTRATOR, value=clusters))
+                self.context.send(asker, NodeAnswer(ref=ref, node=ORCHESTRATOR, value=self._list_clusters()))
             case CreateClusterRequest():
                 return answered(self.context, self._create, message)
             case RemoveClusterRequest():
                 return answered(self.context, self._remove, message)
             case Recorded():
                 self._recorded(message)
+            case Answered():
+                self._described(message)
             case _Expired():
                 self._recording.pop(message.ref, Promise()).fail(_not_recorded_in_time())
             case Registry():
@@ -180,6 +193,13 @@ class Orchestrator(Actor):
             case Request() | type():
                 return answered(self.context, misdirected, message)
         return None
+
+    def _list_clusters(self) -> list[str]:
+        return sorted([cluster for cluster in self._homes if not self._is_removed(cluster)], key=_sort_key)
+
+    def _is_removed(self, cluster: str) -> bool:
+        """Check whether a cluster has no successor, and only waits for its replicas to end."""
+        return cluster in self._destroying and self._stopping[cluster] is None
 
     def _start(self, cluster: str) -> None:
         home = self._homes[cluster]
@@ -240,7 +260,8 @@ class Orchestrator(Actor):
                 hint = "create the cluster on a host that votes"
                 raise Conflict("this host only runs replicas, and the first nodes of a cluster vote", hint=hint)
             cluster = self._next_id() if request.cluster is None else request.cluster
-            check_new_id(cluster, self._homes.get(cluster), replaces=request.replace)
+            existing = None if self._is_removed(cluster) else self._homes.get(cluster)
+            check_new_id(cluster, existing, replaces=request.replace)
             check_nodes(request.nodes, self._settings)
             nodes = self._ports.place(cluster, with_names(request.nodes), opened)
         except RaftyardError:
@@ -258,10 +279,32 @@ class Orchestrator(Actor):
             if recorded.error is not None:
                 self._ports.close(opened)
 
+        def create() -> Promise[Done]:
+            recorded = self._record(command, request.by)
+            recorded.on_settled(ended)
+            return recorded.then(lambda index: self._expect(cluster, index))
+
+        def replace_services(services: list[str] | None) -> Promise[Done]:
+            return create().then(lambda done: {**done, "removed_services": services})
+
         self._reserved.add(cluster)
-        recorded = self._record(command, request.by)
-        recorded.on_settled(ended)
-        return recorded.then(lambda index: self._expect(cluster, index))
+        if not request.replace:
+            return create()
+        return replace_services([]) if existing is None else self._list_services(cluster).then(replace_services)
+
+    def _list_services(self, cluster: str) -> Promise[list[str] | None]:
+        """Ask a cluster for the names of its services. None if it cannot tell, which is no reason to keep it."""
+        self._next_ref += 1
+        promise = self._describing[self._next_ref] = self.context.promise()
+        self.context.request(cluster_actor(cluster), DescribeCluster(), ref=self._next_ref, timeout_s=DESCRIBE_S)
+        return promise
+
+    def _described(self, answer: Answered) -> None:
+        promise = self._describing.pop(answer.ref)
+        if answer.error is None and any(node["votes"] is not None for node in answer.result["nodes"]):
+            promise.keep([service["name"] for service in answer.result["services"]])
+        else:
+            promise.keep(None)
 
     def _next_id(self) -> str:
         number = 1
@@ -276,36 +319,39 @@ class Orchestrator(Actor):
         if cluster == "0":
             why = "cluster 0 records the other clusters and cannot be removed"
             raise Conflict(why, hint="stop the program to end it")
-        if cluster not in self._homes:
+        if cluster not in self._homes or self._is_removed(cluster):
             raise unknown_cluster(cluster)
-        return self._record(commands.RemoveCluster(id=cluster), request.by).then(lambda _: self._expect(cluster, None))
+        recorded = self._record(commands.RemoveCluster(id=cluster), request.by)
+        return recorded.then(lambda index: self._expect(cluster, index, is_removal=True))
 
-    def _expect(self, cluster: str, version: int | None) -> Promise[Done]:
-        """Answer once the actors match the log: the cluster runs with this version, or for None no longer runs."""
+    def _expect(self, cluster: str, index: int, *, is_removal: bool = False) -> Promise[Done]:
+        """Answer once the cluster of this log entry runs, or has ended together with its replicas."""
         promise = self.context.promise()
-        self._expected.append((cluster, version, promise))
+        self._expected.append(_Expected(cluster, index, is_removal, promise))
         self._answer_expected()
         return promise
 
     def _answer_expected(self) -> None:
         """Answer the requests whose clusters have started or ended."""
         waiting = []
-        for cluster, version, promise in self._expected:
+        for expected in self._expected:
+            cluster, promise = expected.cluster, expected.promise
             home = self._homes.get(cluster)
-            if not self._matches_log(cluster, version):
-                waiting.append((cluster, version, promise))
-            elif home is not None and home.failure:
+            if not self._matches_log(expected):
+                waiting.append(expected)
+            elif home is not None and home.failure and not expected.is_removal:
                 why = f"cluster {cluster} could not be started: {home.failure}"
                 promise.fail(Unavailable(why, hint=what_to_do(cluster)))
             else:
                 promise.keep({"status": "ok", "id": cluster})
         self._expected = waiting
 
-    def _matches_log(self, cluster: str, version: int | None) -> bool:
-        home = self._homes.get(cluster)
-        if version is None:
-            return home is None
-        return home is not None and cluster not in self._stopping and home.spec.version >= version
+    def _matches_log(self, expected: _Expected) -> bool:
+        home = self._homes.get(expected.cluster)
+        if home is None:
+            return expected.is_removal
+        # A later version has replaced whatever the entry was about.
+        return expected.cluster not in self._stopping and home.spec.version >= expected.log_index
 
     def record_founding(self, command: ClusterCommand, done: Callable[[], None]) -> None:
         """Propose a change to the first nodes of nested clusters. If it is refused, another host was faster."""
@@ -341,6 +387,9 @@ class Orchestrator(Actor):
             spec = listed.get(cluster)
             if spec is None or spec.version != home.spec.version:
                 self.end(cluster)
+        for cluster, successor in self._stopping.items():
+            if successor is not None and successor.parent is None and cluster not in listed:
+                self._stopping[cluster] = None  # It was removed while its predecessor was ending.
         for spec in listed.values():
             self.begin(spec)
         self._is_joining = False
@@ -404,7 +453,7 @@ class Orchestrator(Actor):
             self.context.log.error("files left behind cluster=%s reason=%s", home.spec.cluster, error)
 
     def end(self, cluster: str) -> None:
-        """Stop a cluster and those nested in it, and delete their data."""
+        """Stop a cluster and those nested in it. The Host then ends their replicas, and deletes their data."""
         for nested in self._nesting.children(cluster):
             self.end(nested)
         self._stopping[cluster] = None

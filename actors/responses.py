@@ -38,6 +38,8 @@ class Done(TypedDict):
     log_index: NotRequired[int]
     reason: NotRequired[str]
     """What a request in progress waits for."""
+    removed_services: NotRequired[list[str] | None]
+    """After a cluster was replaced, as in ClusterView."""
     stored: NotRequired[bool]
     """False if a request in progress has to be repeated after a restart of the server."""
     verdict: NotRequired["RolloutView"]
@@ -1940,6 +1942,20 @@ class LeaderClaim(TypedDict):
     current: bool
 
 
+class Leftover(TypedDict):
+    """The replicas that one engine has of a service whose cluster no longer exists."""
+
+    cluster: str
+    service: str
+    replicas: int
+
+
+class RemovedLeftovers(TypedDict):
+    """The replicas that were removed because their clusters no longer exist."""
+
+    removed: list[Leftover]
+
+
 class ClusterView(TypedDict):
     """A cluster, its nodes, its links and its services."""
 
@@ -1958,6 +1974,8 @@ class ClusterView(TypedDict):
     """For how many seconds the node that `services` come from may have missed decisions."""
     parent: NotRequired[ParentView]
     """Only for nested clusters."""
+    removed_services: NotRequired[list[str] | None]
+    """Only in the answer to PUT: the services of the cluster that was replaced. Null if it could not be asked."""
     state: NotRequired[str]
     """FAILED if its files prevent it from starting. It then has no nodes, and only DELETE and PUT are supported.
     STARTING in the list of clusters while the cluster starts."""

@@ -10,6 +10,7 @@ from .access.registry_logins import RegistryLogins
 from .access.tokens import Tokens, TokenTable
 from .base.part import Part, PartContext
 from .clusters.backups import ClusterBackupSchedule
+from .clusters.leftovers import Leftovers
 from .clusters.nested_nodes import NestedNodes
 from .clusters.registry import ChildClusters, ClusterRegistry
 from .clusters.state_copies import StateCopies
@@ -133,7 +134,7 @@ class Parts:
         if is_first:
             admission = Admission(shared)
             self.all += [admission, HostRemoval(shared, admission, removal_checks), Introductions(shared)]
-            self.all += [Peers(shared), without_nodes, ClusterBackupSchedule(shared), dns]
+            self.all += [Peers(shared), without_nodes, ClusterBackupSchedule(shared), dns, Leftovers(shared, replicas)]
             self.all += [Tokens(shared, settings.tokens or TokenTable()), ClusterRegistry(shared, home)]
         else:
             self.all.append(HostLists(shared))

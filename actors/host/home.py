@@ -96,6 +96,8 @@ class Home:
         reported."""
         self.usage: SavedUsage | None = None
         """See `save_usage`."""
+        self.removed_clusters: tuple[str, ...] = ()
+        """In cluster 0: the removed clusters that may still have replicas on this host, see `removals.py`."""
         if folder is not None and not folder.exists():
             # After a crash, files of a former cluster with this ID may remain. They must not be used for this one.
             folder.destroy()
@@ -121,6 +123,7 @@ class Home:
         home.opened_us = folder.opened_us
         home.told_index, home.knows_told = file.told, False
         home.term = file.term
+        home.removed_clusters = file.removed_clusters
         home.usage = folder.noted("usage", SavedUsage)
         home.has_been_led = True  # may have happened
         home._move(host, port)
@@ -328,6 +331,7 @@ class Home:
             counts=tuple(sorted(self._counts.items())),
             counts_starts=True,
             term=self.term,
+            removed_clusters=self.removed_clusters,
         )
 
 

@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 
 from ..errors import Conflict
-from ..ingress.domains.messages import ClusterSites, PublisherStarted
+from ..ingress.domains.messages import PublisherStarted
 from ..ingress.domains.publisher import DOMAIN_PUBLISHER, DomainPublisher, Websites
 from ..ingress.ports.proxy_interface import Proxy
 from ..ingress.ports.publisher import PORT_PUBLISHER, PortPublisher, ReplicasOutdated
@@ -24,10 +24,10 @@ from ..member.reliable_send import send_reliably
 from ..messages import (
     NOTIFIER,
     CutLink,
-    DataDestroyed,
     DescribeLink,
     LinkPolicy,
     Message,
+    NodeAnswer,
     NodeFailed,
     NodeSpec,
     NodesRun,
@@ -64,6 +64,7 @@ from .conditions import HostConditions
 from .home import Home
 from .pending_writes import RETRY_S, PendingWrites, RetryWrites, WriteFile
 from .ports import NodePorts
+from .removals import DestroyData, Removals, StopWaiting
 
 RESTART_FAILED_S = 1.0
 """A node whose storage failed is restarted after this time, because the problem may be temporary."""
@@ -123,20 +124,6 @@ class HostCluster:
     incarnation: int
 
 
-@dataclass(frozen=True, kw_only=True)
-class DestroyData:
-    """From the Orchestrator to the Host: remove the data of a cluster that has ended permanently. Answered by
-    `DataDestroyed`.
-
-    `homes` belong to the cluster and to those that were nested in it.
-    """
-
-    cluster: str
-    homes: tuple[Home, ...]
-    hosts: HostTable
-    reply_to: str
-
-
 class _DeleteFiles(Message, frozen=True, kw_only=True):
     """To the Host itself: try again to delete the files of a node that has left."""
 
@@ -169,7 +156,7 @@ class Host(Actor):
 
     `engines` run containers and processes. `proxy` serves the ports that services publish. `node_engines` run the
     containers of single nodes, by `place_of`. `websites` serve the domains of services. `sender` sends notifications.
-    `hosts` gets the conditions that probes find.
+    `hosts` gets the conditions that probes find. `first` is the home of cluster 0, which records removed clusters.
     """
 
     mailbox_capacity = 50_000
@@ -182,8 +169,10 @@ class Host(Actor):
         websites: Websites | None = None,
         sender: Sender | None = None,
         hosts: HostTable | None = None,
+        first: Home | None = None,
     ) -> None:
         super().__init__()
+        self._first = first
         self._hosts = hosts
         self._sender = sender
         self._websites = websites
@@ -198,6 +187,7 @@ class Host(Actor):
         if self._hosts is not None:
             self.context.spawn(HostConditions, HOST_CONDITIONS, self._hosts, restart=ESSENTIAL)
         engines = self._engine_actors()
+        self._removals = Removals(self.context, self._writes, self._first, tuple(engines), self._send_to_engines)
         if self._proxy is not None:
             self.context.spawn(PortPublisher, PORT_PUBLISHER, self._proxy, tuple(engines), restart=ENGINES_RESTART)
         if self._websites is not None:
@@ -226,6 +216,10 @@ class Host(Actor):
             self.context.spawn(EngineSwitch, name, f"{name}/shared", own, restart=ENGINES_RESTART)
         return engines
 
+    def _send_to_engines(self, message: object) -> None:
+        for kind in self._engines:
+            self.context.send(engine_actor(kind), message)
+
     def on_receive(self, message: Any) -> None:
         """Handle a message according to its class."""
         match message:
@@ -233,7 +227,12 @@ class Host(Actor):
                 self._host_cluster(_Hosted(message))
             case DestroyData():
                 self._destroy(message)
+            case NodeAnswer():
+                self._removals.take_answer(message)
+            case StopWaiting():
+                self._removals.stop_waiting(message)
             case EngineStarted():
+                self._removals.repeat_requests()
                 for each in self._clusters.values():
                     self._tell_engines(each, tuple(each.home.nodes))
                     self._tell_agents(each, message)
@@ -306,18 +305,7 @@ class Host(Actor):
         hosted = self._clusters.pop(message.cluster, None)
         if hosted is not None:
             self._close(hosted)
-            self._tell_engines(hosted, ())
-            if self._websites is not None:
-                gone = ClusterSites(cluster=hosted.settings.offer.cluster, sites=())
-                self.context.send(DOMAIN_PUBLISHER, gone)
-        for home in message.homes:
-            if message.hosts.me:
-                message.hosts.forget(home.spec.cluster)
-            try:
-                home.destroy()
-            except StorageBroken as error:
-                self.context.log.error("files left behind cluster=%s reason=%s", home.spec.cluster, error)
-        send_reliably(self.context, message.reply_to, DataDestroyed(cluster=message.cluster))
+        self._removals.begin(message)
 
     # -- nodes -----------------------------------------------------------------------------------------------
 
@@ -368,6 +356,8 @@ class Host(Actor):
         if hosted.hosts.me and self._proxy is not None:
             self.context.send(PORT_PUBLISHER, hosted.hosts)
         cluster = hosted.settings.offer.cluster
+        if self._removals.includes(cluster):
+            return
         for kind in hosted.settings.offer.kinds:
             here = tuple([node for node in nodes if kind in self._offer(hosted, node).kinds])
             self.context.send(engine_actor(kind), NodesHere(cluster=cluster, nodes=here))

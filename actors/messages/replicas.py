@@ -327,6 +327,22 @@ class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):
     volume: str
 
 
+MAX_END_WAIT_S = 15.0
+"""How long a request waits for the answer to `EndReplicas`. That is longer than the default grace period."""
+
+
+class EndReplicas(Message, frozen=True, kw_only=True, gc=False):
+    """To an engine: stop and remove all replicas of these clusters, and keep their volumes. Once they are gone, the
+    answer is a `NodeAnswer` of `name`, or of the Engine if that is empty."""
+
+    ref: int
+    reply_to: str
+    clusters: tuple[str, ...]
+    name: str = ""
+    only_leftovers: bool = False
+    """Whether to ignore the request if one of the clusters runs on the engine's host."""
+
+
 ALL_LINES = 10**18
 """The `tail` that sets no limit."""
 MAX_SHORT_TAIL = 10_000

@@ -7,12 +7,12 @@ from collections.abc import Container, Iterator, Sequence
 from typing import NotRequired, TypedDict
 
 from ..causes.stored import describe, split_advice
-from ..responses import ProblemView
+from ..responses import Leftover, ProblemView
 from .clients import FailingRequests, Listeners, client_problems
 from .kinds import problem
 from .networking.failing_replicas import PathReport
 from .networks import network_problems
-from .words import counted, mebibytes, sentence
+from .words import counted, mebibytes, sentence, some
 
 FULL_MIB = 20
 """A disk with less free space is full: a write that fails often leaves a little."""
@@ -79,6 +79,8 @@ class EngineHealth(TypedDict):
     """Why services have no addresses here."""
     strays: NotRequired[list[StrayContainer]]
     """Also of projects that are no stacks, because a host only knows the stacks of its own replicas."""
+    leftovers: NotRequired[list[Leftover]]
+    """In the report for cluster 0: the replicas of clusters that do not run on its host."""
     listeners: NotRequired[list[Listeners]]
     failing: NotRequired[list[FailingRequests]]
     paths: NotRequired[list[PathReport]]
@@ -98,10 +100,10 @@ def engine_problems(engines: Sequence[EngineHealth], like_compose: Container[str
     for engine in responding:
         for port in engine["ports"]:
             closed.setdefault((port["service"], port["problem"]), []).append(engine.get("host", ""))
-        for service, some in engine["unhealthy"].items():
+        for service, reported in engine["unhealthy"].items():
             total = unhealthy.setdefault(service, {"replicas": 0, "problem": ""})
-            total["replicas"] += some["replicas"]
-            total["problem"] = some["problem"] or total["problem"]
+            total["replicas"] += reported["replicas"]
+            total["problem"] = reported["problem"] or total["problem"]
     for (service, reason), hosts in closed.items():
         what, advice = split_advice(reason)
         where = "".join(f" on {host}" for host in dict.fromkeys(hosts) if host)
@@ -115,6 +117,7 @@ def engine_problems(engines: Sequence[EngineHealth], like_compose: Container[str
     warned = {service: text for engine in engines for service, text in engine.get("warnings", {}).items()}
     found += [problem("engine-warning", service=service, warning=sentence(text)) for service, text in warned.items()]
     found += [stray for engine in engines for stray in _stray_problems(engine, like_compose)]
+    found += _leftover_problems(responding)
     found += client_problems(responding)
     found += network_problems(
         [(engine.get("host", ""), {} if engine["away"] else engine.get("networks", {})) for engine in engines]
@@ -138,6 +141,18 @@ def _stray_problems(engine: EngineHealth, like_compose: Container[str]) -> Itera
         if stray["service"] in like_compose:
             where = f" on {host}" if host else ""
             yield problem("stray-container", service=stray["service"], container=stray["name"], where=where, host=host)
+
+
+def _leftover_problems(engines: Sequence[EngineHealth]) -> Iterator[ProblemView]:
+    """Report each cluster that no longer exists, but still has replicas."""
+    by_cluster: dict[str, list[Leftover]] = {}
+    for engine in engines:
+        for leftover in engine.get("leftovers", ()):
+            by_cluster.setdefault(leftover["cluster"].partition(":")[0], []).append(leftover)
+    for cluster, leftovers in sorted(by_cluster.items()):
+        replicas = counted(sum(leftover["replicas"] for leftover in leftovers), "replica")
+        services = some(sorted({leftover["service"] for leftover in leftovers}), "service")
+        yield problem("leftover-replicas", former=cluster, replicas=replicas, services=services)
 
 
 def problem_of_engine(engine: EngineHealth) -> ProblemView:

@@ -430,6 +430,14 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard up",
         fails_after_s=40,
     ),
+    "leftover-replicas": Kind(
+        severity="warning",
+        sentence="A former cluster {former} has left {replicas} of {services} behind.",
+        reason="Nothing manages these replicas, and they may block volumes and ports. Removing them keeps their "
+        "volumes, and does not affect existing clusters.",
+        command="raftyard cluster prune",
+        about="{former}",
+    ),
     "stray-container": Kind(
         severity="warning",
         sentence="Docker Compose runs an additional container of {service}{where}: {container}.",

@@ -80,6 +80,8 @@ class ReplicaTable:
         self.assignments: dict[Place, RunReplicas] = {}
         self.here: dict[str, tuple[str, ...]] = {}
         """The nodes of each cluster that use this engine."""
+        self.removed_clusters: set[str] = set()
+        """Their replicas are ended. If a cluster is in neither collection, its replicas are left alone."""
         self.wanted: dict[ReplicaKey, DesiredReplica] = {}
         self.tracked: defaultdict[ReplicaKey, TrackedReplica] = defaultdict(TrackedReplica)
         self.running: dict[str, ObservedReplica] = {}
@@ -151,7 +153,9 @@ class ReplicaTable:
     def is_here(self, place: Place) -> bool:
         """Check whether the node uses this engine, or may do so."""
         cluster, node = place
-        return cluster not in self.here or node in self.here[cluster]
+        if cluster in self.here:
+            return node in self.here[cluster]
+        return cluster not in self.removed_clusters
 
     def knows_node_of(self, replica: ObservedReplica) -> bool:
         """Check whether the assignments of the replica's node are known."""

@@ -80,6 +80,8 @@ class HomeFile(msgspec.Struct, frozen=True, kw_only=True):
     """Whether `counts` is never behind by more than one start. Earlier versions updated it less often."""
     term: int = 0
     """That of the last leader that decided what belongs here."""
+    removed_clusters: tuple[str, ...] = ()
+    """In cluster 0: the removed clusters that may still have replicas on this host."""
 
 
 class ClusterFolder:

@@ -17,6 +17,7 @@ from ..messages import drills, groups as g, pools, uploads
 from ..messages.conditions import ShareConditions
 from ..messages.dns import AskAboutDns
 from ..messages.host import ShareRoutes
+from ..messages.replicas import EndReplicas
 from ..messages.request_log import CountRequests, ReadRequests
 from ..raft.events import PeerMessage
 from ..requests import TransferRequest
@@ -51,6 +52,7 @@ MESSAGES: tuple[type, ...] = (
     *(drills.DrillLease, drills.TakeHostOut),
     *(m.MeasureMemory, m.MemoryReport),
     *(ReadRequests, CountRequests),
+    EndReplicas,
 )
 FIRST_NAMES: dict[type, str] = {
     m.EventReport: "Happened",

@@ -9,7 +9,7 @@ from typing import Any
 _OPEN = ("ComposeFile", "ComposeDocument", "CallContainer")
 """Objects that are meant to have further keys. In others, a generated client can report them as misspelt."""
 _TAGS = {
-    "clusters": ("stats", "state", "settings", "transfer", "voters", "copy"),
+    "clusters": ("stats", "state", "settings", "transfer", "voters", "copy", "leftovers"),
     "services": ("rollout", "usage"),
     "service-calls": ("service",),
     "placement": ("plan", "rebalance", "load", "loadLookupTable"),

@@ -51,7 +51,7 @@ class ClusterResource(Resource):
         answer(resp, self._clusters.cluster(cluster, "stats", page(req)))
 
     def on_put(self, req: Request, resp: Response, cluster: str) -> None:
-        """Replace a cluster, or create one with this ID."""
+        """Create a cluster with this ID. An existing one is removed first; the answer names its services."""
         wanted = NEW_CLUSTER.read(req)
         if wanted.id not in (None, cluster):
             raise invalid(
@@ -60,7 +60,7 @@ class ClusterResource(Resource):
         answer(resp, self._clusters.replace_cluster(cluster, wanted))
 
     def on_delete(self, req: Request, resp: Response, cluster: str) -> None:
-        """Remove a cluster."""
+        """Remove a cluster with its services. Their volumes are kept."""
         answer(resp, self._clusters.delete_cluster(cluster))
 
 

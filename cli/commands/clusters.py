@@ -115,6 +115,21 @@ def _update(client: Client, **given: bool | float | None) -> None:
 @cluster.command("remove")
 @for_each("clusters")
 def _remove(client: Client, name: str) -> str:
-    """Remove clusters with all their services and data."""
+    """Remove clusters with all their services. Their volumes are kept."""
     client.ask_server("DELETE", f"clusters/{name}")
     return f"cluster {name} removed"
+
+
+@cluster.command("prune")
+@with_client
+def _prune(client: Client) -> None:
+    """Remove the replicas of clusters that no longer exist.
+
+    `raftyard status` lists them. Their volumes are kept, and existing clusters are not affected.
+    """
+    removed = client.ask_server("DELETE", "leftovers")["removed"]
+    for leftover in removed:
+        replicas = counted(leftover["replicas"], "replica")
+        click.echo(f"removed {replicas} of {leftover['service']} from the former cluster {leftover['cluster']}")
+    if not removed:
+        click.echo("no replicas of former clusters found")

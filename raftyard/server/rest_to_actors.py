@@ -20,6 +20,7 @@ from raftyard.actors.frontdoor.base.refusals import unknown_cluster
 from raftyard.actors.frontdoor.clusters.failed import without_nodes
 from raftyard.actors.messages import ORCHESTRATOR, Author, cluster_actor
 from raftyard.actors.messages.event_kinds import EVENT_KINDS
+from raftyard.actors.messages.replicas import MAX_END_WAIT_S
 from raftyard.actors.requests import (
     AddNodeRequest,
     CreateClusterRequest,
@@ -55,6 +56,10 @@ from .simulated_time import SimulatedTime
 
 READY_S = 2.0
 Answer = dict[str, Any]
+
+
+_END_S = ANSWER_S + MAX_END_WAIT_S
+"""The patience of requests that may have to wait until the replicas of a cluster have ended."""
 
 
 class ActorClusters:
@@ -99,18 +104,18 @@ class ActorClusters:
         return shown | self.times() | {"last_seq": last_seq}
 
     def create_cluster(self, request: NewCluster) -> Answer:
-        made = self._ask(ORCHESTRATOR, CreateClusterRequest(cluster=request.id, nodes=_wanted(request)))
+        made = self._ask(ORCHESTRATOR, CreateClusterRequest(cluster=request.id, nodes=_wanted(request)), _END_S)
         return self.cluster(made["id"], "stats", interface.Page())
 
     def replace_cluster(self, cluster: str, request: NewCluster) -> Answer:
         """Replace a cluster with a new one that has the same ID."""
         order = CreateClusterRequest(cluster=cluster, nodes=_wanted(request), replace=True)
-        self._ask(ORCHESTRATOR, order)
-        return self.cluster(cluster, "stats", interface.Page())
+        replaced = self._ask(ORCHESTRATOR, order, _END_S)
+        return self.cluster(cluster, "stats", interface.Page()) | {"removed_services": replaced["removed_services"]}
 
     def delete_cluster(self, cluster: str) -> Answer:
-        """Stop the nodes, close their ports, and remove the cluster."""
-        removed: Answer = self._ask(ORCHESTRATOR, RemoveClusterRequest(cluster=cluster))
+        """End the nodes, replicas, ports and domains of a cluster, and remove it."""
+        removed: Answer = self._ask(ORCHESTRATOR, RemoveClusterRequest(cluster=cluster), _END_S)
         return removed
 
     # -- logs ---------------------------------------------------------------------------------------------------------

@@ -266,6 +266,9 @@ EXAMPLES = {
         ]
     ),
     "The container engine warns about db: Limitation discarded.": engine(warnings={"db": "Limitation discarded."}),
+    "A former cluster staging has left 2 replicas of db behind.": engine(
+        leftovers=[{"cluster": "staging:7", "service": "db", "replicas": 2}]
+    ),
     "Docker Compose runs an additional container of db: shop-db-2.": engine(
         strays=[{"name": "shop-db-2", "stack": "shop", "service": "db"}]
     ),

@@ -9,10 +9,11 @@ from typing import Any
 from ...leader.answers.replicas import REPLICAS
 from ...leader.answers.stacks import STACK
 from ...messages import DescribeReplicas, RemoveEngineVolume
-from ...problems.engines import engine_problems
+from ...problems.engines import EngineHealth, engine_problems
 from ...problems.replica_status import with_status
+from ...replicas.desired_replicas import key_cluster
 from ...requests import ListReplicas
-from ...responses import ProblemView, ReplicaList, ServiceDetail, StackDetail, TaskList
+from ...responses import Leftover, ProblemView, ReplicaList, ServiceDetail, StackDetail, TaskList
 from ...system import Promise
 from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
@@ -108,7 +109,7 @@ class ReplicaDetails(Part):
 
         def read(answers: Answers) -> Promise[list[ProblemView]]:
             reports = [
-                health | self._host_of(engine)
+                health | self._host_of(engine) | {"leftovers": self._select_leftovers(health)}
                 for engine, answer in answers.items()
                 for health in answer.value.get("health", ())  # Older versions do not report any.
             ]
@@ -116,6 +117,28 @@ class ReplicaDetails(Part):
             return self._list_services_like_compose(projects).then(partial(engine_problems, reports))
 
         return self._describe(with_health=True).then(read)
+
+    def find_leftovers(self) -> Promise[dict[str, list[Leftover]]]:
+        """List the replicas of clusters that no longer exist, by engine."""
+
+        def read(answers: Answers) -> dict[str, list[Leftover]]:
+            by_engine: dict[str, list[Leftover]] = {}
+            for engine, answer in answers.items():
+                for health in answer.value.get("health", ()):
+                    if leftovers := self._select_leftovers(health):
+                        by_engine.setdefault(engine, []).extend(leftovers)
+            return by_engine
+
+        return self._describe(MEASURE_S, with_health=True).then(read)
+
+    def _select_leftovers(self, health: EngineHealth) -> list[Leftover]:
+        """Leave out the clusters that exist, but do not run on the engine's host, for example because their files are
+        damaged. Only the leader of cluster 0 knows which these are."""
+        view = self._door.view
+        if view is None or "leftovers" not in health:
+            return []
+        existing = {self._cluster, *[key_cluster(spec.cluster, spec.version) for spec in view.clusters]}
+        return [leftover for leftover in health["leftovers"] if leftover["cluster"] not in existing]
 
     def _list_services_like_compose(self, projects: list[str]) -> Promise[set[str]]:
         """List the services of those Compose projects that `up` has deployed as stacks. Without a leader, none."""

@@ -33,7 +33,7 @@ from ...units import NS_PER_MS, NS_PER_S, ns_from_s
 from ..fault_reporter import FaultReporter
 from ..ports.proxy_interface import PortsOpen
 from ..ports.rival_ports import substitute_for
-from ..requests.haproxy_log import encode_owner
+from ..requests.haproxy_log import encode_owner, is_owner_in
 from ..requests.reader import RequestReader
 from .haproxy_config import PROOF, PROOF_ELSEWHERE
 from .inherited_guards import inherited_sites
@@ -241,6 +241,10 @@ class DomainPublisher(Actor):
         if message.drained_hosts is not None:
             self._readiness.drained = message.drained_hosts
         if message.sites != self._sites.get(message.cluster):
+            if not message.sites:  # For a removed cluster, this may be the first message since a restart.
+                self._before = {
+                    key: route for key, route in self._before.items() if not is_owner_in(route.owner, message.cluster)
+                }
             for site in self._sites.get(message.cluster, ()):
                 if site not in message.sites:
                     self._before.pop((site.domain, site.path), None)

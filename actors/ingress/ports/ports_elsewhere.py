@@ -47,9 +47,22 @@ class PortsElsewhere:
         self._heard: dict[str, tuple[int, OfferPorts]] = {}
         self._superseded: dict[str, set[PortKey]] = {}
         """The ports of each silent host that others have served since. They close when those others close them."""
+        self._removed_clusters: set[str] = set()
+
+    def forget_cluster(self, cluster: str) -> None:
+        """Ignore the ports of a removed cluster, which a host that is down still seems to offer."""
+        self._removed_clusters.add(cluster)
+        self._heard = {host: (at_ns, self._without_removed(offer)) for host, (at_ns, offer) in self._heard.items()}
+
+    def _without_removed(self, offer: OfferPorts) -> OfferPorts:
+        ports = tuple([port for port in offer.ports if port.cluster not in self._removed_clusters])
+        more = tuple([port for port in offer.more if port.cluster not in self._removed_clusters])
+        return msgspec.structs.replace(offer, ports=ports, more=more)
 
     def hear(self, host: str, offer: OfferPorts, now_ns: int) -> bool:
         """Returns whether that is news."""
+        if self._removed_clusters:
+            offer = self._without_removed(offer)
         heard_ns, before = self._heard.get(host, (0, None))
         self._heard[host] = now_ns, offer
         self._superseded.pop(host, None)

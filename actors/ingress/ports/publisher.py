@@ -117,6 +117,12 @@ class ReplicasOutdated(Message, frozen=True, kw_only=True, gc=False):
     cluster: str
 
 
+class ClusterRemoved(Message, frozen=True, kw_only=True, gc=False):
+    """From the Host: stop forwarding the clients of this cluster to other hosts."""
+
+    cluster: str
+
+
 class _Tell(Message, frozen=True, kw_only=True, gc=False):
     """To itself: send the latest message to the proxy."""
 
@@ -228,6 +234,9 @@ class PortPublisher(Actor):
                     self._compare()
             case ReplicasOutdated():
                 self._outdated_until_s[message.cluster] = self.context.now() + _OUTDATED_S
+            case ClusterRemoved():
+                self._elsewhere.forget_cluster(message.cluster)
+                self._compare()
             case _Offer():
                 self._offer()
             case AskAnswerCounts():

@@ -24,6 +24,11 @@ def encode_owner(cluster: str, stack: str, service: str) -> str:
     return "/".join([quote(name, safe=":") for name in (cluster, stack, service)])
 
 
+def is_owner_in(owner: str, cluster: str) -> bool:
+    """Check whether a result of `encode_owner` names a service of this cluster."""
+    return owner.partition("/")[0] == quote(cluster, safe=":")
+
+
 def log_rules(visitor: str) -> list[str]:
     """Return the first lines of the frontend. `visitor` is the variable with the visitor's address. Visitors choose
     most fields, which are therefore written in hex."""

@@ -26,6 +26,7 @@ from ...causes.kinds import Cause
 from ...ingress.ports.publisher import PortsServed
 from ...messages import HOST, Message, StartChannel
 from ...messages.host import EngineStarted
+from ...messages.replicas import EndReplicas
 from ...runtimes.interface import (
     DesiredReplica,
     EngineCall,
@@ -66,6 +67,7 @@ from .ports import EnginePorts
 from .predecessors import Predecessors, without_superseded
 from .questions import EngineQuestions
 from .reconcile import reconcile
+from .removed_clusters import RemovedClusters
 from .reports import AgentReports
 from .start_evidence import StartEvidence
 from .traefik_health import TraefikHealth
@@ -160,6 +162,7 @@ class Engine(Actor):
         self._writers = WriterChecks(table, calls)
         self._second_writers = SecondWriters(context, table, calls, report)
         self._cleanup = Cleanup(context, table, self._images, self._volumes.storage, is_busy=lambda: bool(self._busy))
+        self._removed = RemovedClusters(context, table, list_busy=lambda: self._touched)
 
         # What users of Docker Compose rely on
         self._output = EngineOutput(context, table, calls)
@@ -211,6 +214,7 @@ class Engine(Actor):
             self._ports,
             checks,
             self._habits,
+            self._removed,
         )
 
         # No two of these handle the same message, so their order does not matter.
@@ -251,6 +255,7 @@ class Engine(Actor):
             self._traefik.listed,
             self._second_writers.listed,
             self._output.listed,
+            self._removed.listed,
         )
 
     def on_receive(self, message: Any) -> None:
@@ -264,6 +269,8 @@ class Engine(Actor):
                 self._assign(message)
             case NodesHere():
                 self._set_nodes(message)
+            case EndReplicas():
+                self._end_replicas(message)
             case PortsServed():
                 self._ports.served(message)
             case StartChannel():
@@ -297,6 +304,8 @@ class Engine(Actor):
 
     def _assign(self, message: RunReplicas) -> None:
         """Store what a node should run, and answer its agent."""
+        if message.cluster in self.table.removed_clusters:
+            return
         place = (message.cluster, message.node)
         before = self.table.assignments.get(place)
         self.table.assignments[place] = message
@@ -318,6 +327,17 @@ class Engine(Actor):
     def _set_nodes(self, message: NodesHere) -> None:
         """Store which nodes of a cluster use this engine, and drop the assignments of the others."""
         self.table.here[message.cluster] = message.nodes
+        self.table.removed_clusters.discard(message.cluster)
+        self._drop_assignments()
+
+    def _end_replicas(self, message: EndReplicas) -> None:
+        """End the replicas of removed clusters, even if their assignments were never known."""
+        self._removed.mark_removed(message)
+        self._drop_assignments()
+        self.refresh()
+
+    def _drop_assignments(self) -> None:
+        """Drop the assignments of the nodes that no longer use this engine."""
         if gone := [place for place in self.table.assignments if not self.table.is_here(place)]:
             for place in gone:
                 del self.table.assignments[place]

@@ -39,6 +39,7 @@ from .answers import (
 from .compose_habits import ComposeHabits
 from .health import HealthChecks
 from .ports import EnginePorts
+from .removed_clusters import RemovedClusters
 
 MEASURED_S = 60.0
 """After this time, a measurement says nothing about the present. While there is a leader, it repeats them."""
@@ -58,6 +59,7 @@ class EngineQuestions:
         ports: EnginePorts,
         checks: HealthChecks,
         habits: ComposeHabits,
+        removed: RemovedClusters,
     ) -> None:
         self._context = context
         self._kind = kind
@@ -68,6 +70,7 @@ class EngineQuestions:
         self._ports = ports
         self._checks = checks
         self._habits = habits
+        self._removed = removed
         self._used: Mapping[str, ReplicaUsage] = {}
         """The last measured usage of running replicas, by the engine's ID."""
         self._used_ns = 0
@@ -138,6 +141,8 @@ class EngineQuestions:
                     {"name": stray.name, "stack": stray.stack, "service": stray.service}
                     for stray in self._habits.strays
                 ]
+                if leftovers := self._removed.list_leftovers():
+                    health["leftovers"] = leftovers
             value["health"] = [health]
         if question.with_volumes:
             self._volumes.describe(

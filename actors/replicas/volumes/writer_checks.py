@@ -123,6 +123,8 @@ class WriterChecks:
         key, table = writer.key, self._table
         if key is None or key.home != wanted.key.home or key in table.wanted:
             return False
+        if key.cluster in table.removed_clusters:
+            return True
         return key.cluster in table.here and key.cluster not in table.incomplete_clusters()
 
     def _describe_writer(self, writer: VolumeWriter, wanted: DesiredReplica, volume: str) -> Cause:
@@ -134,6 +136,8 @@ class WriterChecks:
             stop = f"stop it with `docker stop {quote(writer.name)}` on the host of {wanted.node}"
         elif (writer.key.home, writer.key.cluster) == (wanted.key.home, wanted.key.cluster):
             stop = f"remove its service with `raftyard service remove {quote(writer.service)}`"
+        elif writer.key.home == wanted.key.home and writer.key.cluster not in self._table.here:
+            stop = "its cluster no longer runs, so remove it with `raftyard cluster prune`"
         else:
             stop = f"remove {writer.service} from the other Raftyard cluster on the host of {wanted.node}"
         return OtherWriter(runtime=wanted.kind, writer=writer.name, volume=volume, remedy=stop)
