@@ -1,1 +1,1 @@
-"""What differs between Linux, macOS and Windows. docs/platforms.md says what works where, and how it was tested."""
+"""What differs between Linux, macOS and Windows. docs/platforms.md says what works where."""

@@ -31,4 +31,4 @@ def test_a_page_shows_real_output(page: str, options: str, tmp_path: Path, monke
 
     printed = list_lines(CliRunner().invoke(main, ["rehearse", *options.split()], catch_exceptions=False).stdout)
 
-    assert [line for line in list_lines(shown) if line not in printed] == []
+    assert [line for line in list_lines(shown) if line not in [*printed, "..."]] == []

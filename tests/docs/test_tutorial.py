@@ -12,6 +12,7 @@ pytestmark = pytest.mark.slow
 
 PAGES = {
     "scenarios": ("docs/scenarios.md", "docs/scenario-format.md"),
+    "rest": ("docs/rest-guide.md",),
     "stacks": ("docs/stacks.md", "docs/compose-keys.md"),
     "first-steps-and-data": (
         "docs/break-a-cluster.md",

@@ -326,7 +326,10 @@ class Reader:
         words = shlex.split(command)
         reply = (by_curl if shutil.which("curl") else by_urllib)(words, self.folder)
         answered = f"{told.place}: $ {told.command}\nis answered with {self._there(str(reply))}"
-        if told.shown:
+        if told.shown and "…" in told.shown:
+            printed = json.dumps(reply.body, separators=(",", ":"), ensure_ascii=False)
+            assert is_shown(told.shown, self._there(printed)), answered
+        elif told.shown:
             assert reply.body == json.loads(self._here(told.shown)), answered
         else:
             assert reply.status < 400, answered
