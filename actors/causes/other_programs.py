@@ -21,6 +21,7 @@ _LOGIN_NEEDED = re.compile(
 )
 _OF_LOGINS = re.compile(r"\b(?:denied|forbidden|bad credentials|failed to authorize)\b", re.IGNORECASE)
 _MISSING_PROGRAM = re.compile(r"\bsh: ((?!\bsh: ).)*\bnot found")
+_BOUND_PORT = re.compile(r"(?:listen \w{3,4}|host port(?: for)?|Bind for) (?:\[[\w:.%]{1,60}\]|[\d.]{0,15}):(\d{1,5})")
 _DISK_ERRORS = ("no space left on device", "disk quota exceeded", "read-only file system", "input/output error")
 
 
@@ -63,6 +64,14 @@ def may_blame_disk(error: str) -> bool:
     """Check whether the operating system names an error that a full or failing disk causes, among other things.
     Log entries are applied with this, so other words need new rules (`state/rules.py`)."""
     return any(words in error.lower() for words in _DISK_ERRORS)
+
+
+def find_taken_port(error: str) -> int | None:
+    """Return the host's port that Docker or Podman could not publish, because another program has it."""
+    if "address already in use" not in error and "port is already allocated" not in error:
+        return None
+    found = _BOUND_PORT.search(error)
+    return int(found[1]) if found else None
 
 
 def is_localhost_refused(output: str) -> bool:

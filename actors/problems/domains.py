@@ -15,8 +15,8 @@ from .words import sentence, some, span
 
 PENDING = encode(CertificatePending())
 """The problem of a new domain that will answer in a moment."""
-_WARNED_S = 14 * 86_400
-"""How long before its end a certificate of the user is reported."""
+_MAX_WARNED_S = 14 * 86_400
+"""How long before its end a certificate of the user is reported, unless it is short-lived."""
 
 
 class ClosedDomain(TypedDict):
@@ -86,9 +86,13 @@ def expiring(domain: str, known: Sequence[CertificateRecord], now_ms: int, probl
     else:
         # One that has expired may have been replaced by one that browsers do not know.
         own = [certificate for certificate in known if certificate.source == "own" and is_for(certificate, domain)]
-        found, problem = max(own, key=lambda one: one.expires_ms, default=None), ""
-    left_s = 0.0 if found is None else (found.expires_ms - now_ms) / 1000
-    if found is None or not (problem or left_s < _WARNED_S):
+        found, problem = max(own, key=lambda certificate: certificate.expires_ms, default=None), ""
+    if found is None:
+        return None
+    left_s = (found.expires_ms - now_ms) / 1000
+    # Renewal is due when a third of the lifetime is left. The user's own tools get half of that third.
+    warned_s = min(_MAX_WARNED_S, (found.expires_ms - found.renew_ms) / 1000 / 2)
+    if not problem and left_s >= warned_s:
         return None
     return {"name": found.name, "domain": domain, "left_s": left_s, "problem": problem}
 

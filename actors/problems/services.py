@@ -29,7 +29,7 @@ from ..causes.kinds import (
     WriterIsEnding,
 )
 from ..causes.memory import read_kill
-from ..causes.other_programs import is_localhost_refused, is_locked_out
+from ..causes.other_programs import find_taken_port, is_localhost_refused, is_locked_out
 from ..causes.stored import decode, decode_any, decode_failure, describe, split_advice, split_details
 from ..responses import ProblemView
 from ..state.machine import ClusterState
@@ -234,14 +234,35 @@ def _refusal(service: ServiceFacts) -> NotAllowed | None:
     return decode(service.exit.reason.strip(), NotAllowed) if service.is_rejected and service.exit else None
 
 
+_DNS_PORT = 53
 LONG = 200
 """Longer first lines are divided at their first colon."""
+
+
+def _taken_port(service: ServiceFacts) -> Found:
+    """The engine counts a port that it cannot publish as an exit, but the program has never run."""
+    if service.exit is None:
+        return None
+    cause = decode(service.exit.reason.strip().partition("\n")[0], NotStarted)
+    port = find_taken_port(cause.error) if cause else None
+    if port is None:
+        return None
+    advice = f"To see which, run `sudo ss -tulpn sport = :{port}` there. Stop it, or publish another port."
+    if port == _DNS_PORT:
+        advice = (
+            "That is usually the stub of systemd-resolved, which only listens on a loopback address. "
+            "Publish the port on the host's own address, as in `192.0.2.1:53:53/udp`."
+        )
+    what = f"another program uses port {port} on its host"
+    return problem("cannot-start", service=service.name, problem=what, reason=advice, age_s=service.exit_age_s)
 
 
 def _loop(service: ServiceFacts) -> Found:
     loop = service.loop
     if loop is None or (service.is_job and not loop.is_crash):
         return None
+    if taken := _taken_port(service):
+        return taken
     times = f"{counted(loop.count, 'time')} within {span(loop.span_ms / 1_000)}"
     if service.attempts > loop.count:
         times = f"{service.attempts:,} times, the last {times}"

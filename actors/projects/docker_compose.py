@@ -21,8 +21,10 @@ OLDEST = (2, 20)
 """The first version that supports `include`."""
 RECENT = (2, 33)
 """Older versions reject keys that current projects use, such as `pre_stop` and `label_file`."""
+COMPLETE = (5, 3)
+"""The first version that knows all keys that we support, including `pre_start`."""
 PINNED = "5.6.1"
-"""The version that the installer adds if the distribution has no recent one."""
+"""The version that the installer adds, unless the machine's own is complete."""
 CHECKSUMS = {
     "linux-x86_64": "47737f4236e6d3ccea7291995203f8f018058783b4c3a9469119811a0b5db8c0",
     "linux-aarch64": "42cfa75f51ad0ccf290bad37899e0038a8c10a0069e85233ecc1d53e3ff1347d",
@@ -58,6 +60,17 @@ def find_compose() -> DockerCompose | None:
         if compose.version >= OLDEST:
             usable.append(compose)
     return max(usable, key=lambda compose: compose.version, default=None)
+
+
+def find_newer_compose(command: tuple[str, ...]) -> DockerCompose | None:
+    """Return the newest Docker Compose, if it is newer than `command`. It is for files that `command` cannot read."""
+    versions = {
+        other: _parse_printed(ask_compose_version(other)) for other in chain(SYSTEM_COMMANDS, _packaged_commands())
+    }
+    newest = max(versions, key=versions.__getitem__)
+    if command not in versions or versions[newest] <= versions[command]:
+        return None
+    return DockerCompose(newest, versions[newest])
 
 
 def _packaged_commands() -> Iterator[tuple[str]]:

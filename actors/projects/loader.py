@@ -19,7 +19,7 @@ from ..parsing.compose.pre_start import omit_inherited
 from ..parsing.compose.profiles import INACTIVE, NONE_ENABLED, record_choice
 from ..storage.text_files import decoded
 from .binds import binds_in, relative_sources
-from .docker_compose import find_compose, installation_advice
+from .docker_compose import COMPLETE, DockerCompose, find_compose, find_newer_compose, installation_advice
 from .dotenv_file import variables_of
 from .file import NotYaml, WrongFile, read_standard_input, read_yaml
 from .included_variables import check_included_settings, included_variable_files, notes_on_included_extensions
@@ -45,11 +45,13 @@ TIMEOUT_S = 60.0
 NOT_ENABLED = f"{NONE_ENABLED}; enable one with --profile"
 _VAGUE = ("additional properties", "false schema", "strconv", "decoding failed", "must be a mapping")
 """Error messages that do not say what is valid."""
+_NEWER_KEY = r"propert(y|ies) .{0,200}\b(jobs|pre_start)\b.{0,200} not allowed"
+"""How Compose refuses a key that only its later versions know."""
 _HINTS = {
     "no service selected": NOT_ENABLED,
     "refers to undefined (network|volume|secret|config)": "declare it at the top level of the file",
     r"UTF-8 octet|\\xff\\xfe|\\xfe\\xff": "save the file as UTF-8",
-    r"propert(y|ies) .*\b(jobs|pre_start)\b.* not allowed": "this Docker Compose is too old for that key; upgrade it",
+    _NEWER_KEY: f"this Docker Compose is too old for that key; {installation_advice()}",
     "time.Time": "put the date in quotes",
     r"env file .* not found": "create it, or write it as {path: FILE, required: false}",
     r"label file .* not found": "create it, or remove it from label_file",
@@ -92,6 +94,9 @@ def load(sources: Sources, stack: str) -> Loaded:
 def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     check_limits(sources, stack)
     ran = _config(command, sources, stack)
+    if newer := _find_successor(command, ran):
+        command = newer.command
+        ran = _config(command, sources, stack)
     if ran.returncode and any(refusal in ran.stderr for refusal in _CHECKED_BY_US):
         ran = _config(command, sources, stack, "--no-consistency")
     warnings, errors, unset = _messages(ran.stderr)
@@ -149,6 +154,23 @@ def reference_loader() -> tuple[str, ...] | None:
     """Return the command for Docker Compose on this machine, if there is one."""
     compose = find_compose()
     return None if compose is None else compose.command
+
+
+def choose_compose(usual: DockerCompose, sources: Sources, stack: str) -> DockerCompose:
+    """Return the Compose with which `load` reads these files: the usual one, unless it is too old for them."""
+    if usual.version >= COMPLETE or find_newer_compose(usual.command) is None:
+        return usual
+    with readable(sources) as copied:
+        ran = _config(usual.command, copied, stack, "--no-consistency")
+    return _find_successor(usual.command, ran) or usual
+
+
+def _find_successor(command: tuple[str, ...], ran: subprocess.CompletedProcess[str]) -> DockerCompose | None:
+    """Find a newer Compose if this one has refused a key for its age. Otherwise the machine's own is preferred, because
+    it reads files exactly as the user's `docker compose` does."""
+    if ran.returncode and re.search(_NEWER_KEY, ran.stderr):
+        return find_newer_compose(command)
+    return None
 
 
 def _config(command: tuple[str, ...], sources: Sources, stack: str, *more: str) -> subprocess.CompletedProcess[str]:

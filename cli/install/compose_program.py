@@ -12,6 +12,7 @@ import click
 from raftyard.actors.projects.compose_versions import SYSTEM_COMMANDS
 from raftyard.actors.projects.docker_compose import (
     CHECKSUMS,
+    COMPLETE,
     INSTALLED,
     MANUAL,
     PINNED,
@@ -28,17 +29,31 @@ from .dependencies import install_packages, offered_version
 
 PACKAGES = ("docker-compose-plugin", "docker-compose-v2", "docker-compose")
 """The names of Compose's package at Docker, in Ubuntu, and in Debian and Fedora."""
+BUILDX_PACKAGES = ("docker-buildx-plugin", "docker-buildx")
+"""The names of Buildx's package at Docker, and in the distributions."""
+BUILDX_MANUAL = "https://github.com/docker/buildx#installing"
 RELEASE = f"https://github.com/docker/compose/releases/download/v{PINNED}"
 MAX_DOWNLOAD_BYTES = 256 << 20
 _SILENCE_S = 20.0
+_DOCKER_WITHOUT_BUILDKIT = (23,)
+"""From this version on, `docker build` only has BuildKit through Buildx."""
 
 
 def provide_compose(program: Path, *, may_install_packages: bool) -> None:
-    """Make sure that the Raftyard in the folder `program` finds a recent Docker Compose. A failure is only reported,
-    because the server itself does not need it."""
-    binary = program / INSTALLED
-    if is_pinned_build(binary) or _has_system_compose() or (may_install_packages and _install_system_compose()):
+    """Make sure that the Raftyard in the folder `program` finds a Docker Compose for every file. A failure is only
+    reported, because the server itself does not need Compose."""
+    has_pinned = is_pinned_build(program / INSTALLED)
+    if not has_pinned and may_install_packages and _ask_system_version() < RECENT:
+        _install_system_compose()
+    if _ask_system_version() >= COMPLETE:
         return
+    if not has_pinned:
+        _install_pinned_compose(program)
+    _provide_buildx(may_install_packages=may_install_packages)
+
+
+def _install_pinned_compose(program: Path) -> None:
+    binary = program / INSTALLED
     if other := next(filter(is_pinned_build, program.parent.glob(f"*/{INSTALLED}")), None):
         shutil.copy(other, binary)  # An upgrade needs no download.
         return
@@ -54,9 +69,10 @@ def provide_compose(program: Path, *, may_install_packages: bool) -> None:
         except Failed as error:
             problems.append(error.message)
         binary.unlink(missing_ok=True)
+    keys = "pre_start" if _ask_system_version() >= RECENT else "build, env_file, extends or include"
     click.echo(
         "\n  ".join(["raftyard: Docker Compose could not be installed:", *problems])
-        + f"\nFiles with build, env_file, extends or include need it. Run this command again, or see {MANUAL}",
+        + f"\nFiles with {keys} need it. Run this command again, or see {MANUAL}",
         err=True,
     )
 
@@ -81,22 +97,41 @@ def _install_wheel(program: Path) -> str:
     return f"the program in {WHEEL}"
 
 
-def _has_system_compose() -> bool:
-    """Check for a recent version that all users have, unlike a plugin in the home directory of root."""
-    environment = {"PATH": SEARCHED, "DOCKER_CONFIG": "/nonexistent"}
-    return any(ask_version((*command, "version"), environment) >= RECENT for command in SYSTEM_COMMANDS)
+def _ask_as_any_user(*command: str) -> tuple[int, ...]:
+    """Return the version of a program that all users have, unlike a plugin in the home directory of root."""
+    return ask_version(command, {"PATH": SEARCHED, "DOCKER_CONFIG": "/nonexistent"})
 
 
-def _install_system_compose() -> bool:
-    """Install a recent package, if there is one that fits the machine's Docker. Returns whether that worked."""
-    if not ask_version(("dockerd", "--version"), {"PATH": SEARCHED}):
-        return False  # Beside Podman, a package could install a second engine.
+def _ask_system_version() -> tuple[int, ...]:
+    return max(_ask_as_any_user(*command, "version") for command in SYSTEM_COMMANDS)
+
+
+def _install_system_compose() -> None:
+    """Install a recent package, if there is one that fits the machine's Docker."""
+    if not _ask_as_any_user("dockerd", "--version"):
+        return  # Beside Podman, a package could install a second engine.
     for package in PACKAGES:
-        if offered_version(package) >= RECENT:
-            try:
-                install_packages([package])
-            except Failed:
-                click.echo(f"{package} could not be installed")
-            else:
-                return _has_system_compose()
-    return False
+        if offered_version(package) >= RECENT and _try_to_install(package):
+            return
+
+
+def _provide_buildx(*, may_install_packages: bool) -> None:
+    """Unlike version 2, our Compose has no BuildKit of its own, and Ubuntu's Docker comes without Buildx."""
+    if _ask_as_any_user("dockerd", "--version") < _DOCKER_WITHOUT_BUILDKIT:
+        return
+    if _ask_as_any_user("docker", "buildx", "version"):
+        return
+    package = next(filter(offered_version, BUILDX_PACKAGES), None)
+    if package and may_install_packages and _try_to_install(package):
+        return
+    advice = f"to install {package}, run this command again with --yes" if package else f"see {BUILDX_MANUAL}"
+    click.echo(f"missing: Buildx, for builds that need BuildKit; {advice}")
+
+
+def _try_to_install(package: str) -> bool:
+    try:
+        install_packages([package])
+    except Failed:
+        click.echo(f"{package} could not be installed")
+        return False
+    return True

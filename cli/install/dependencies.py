@@ -5,7 +5,10 @@ from __future__ import annotations
 import os
 import re
 import shutil
+import socket
 from collections.abc import Iterator, Sequence
+from contextlib import closing, suppress
+from http.client import HTTPConnection, HTTPException
 from itertools import groupby
 from pathlib import Path
 from typing import Literal, NamedTuple
@@ -19,11 +22,13 @@ from ..errors import Failed
 from ..system_command import SEARCHED, run, succeeds
 from .scripts import APT_WAIT_S, script_path
 
+DOCKER_SOCKET = Path("/run/docker.sock")
 SNAP_COMMAND = Path("/snap/bin/docker")
 Consent = Literal["yes", "ask", "no"]
 """Whether missing programs are installed."""
 _VERSION = re.compile(r"(?<!\d)\d+\.\d+(\.\d+)?")
 _ANSWER_S = 120.0
+_PING_S = 10.0
 _IN_EPEL = ("btrfs-progs", "certbot", "restic")
 """RHEL and its rebuilds only have these packages in an additional repository."""
 
@@ -125,11 +130,25 @@ def missing_packages(found: Sequence[Found]) -> list[str]:
 
 
 def has_docker() -> bool:
-    return Path("/run/docker.sock").exists() or _path("dockerd") is not None
+    """Whether the machine has Docker itself. The package podman-docker gives Docker's socket and command to Podman."""
+    if DOCKER_SOCKET.exists():
+        return not _is_podman_socket(DOCKER_SOCKET)
+    return _path("dockerd") is not None
+
+
+def _is_podman_socket(path: Path) -> bool:
+    """Ask the socket what it is. If it does not answer, a link to Podman's socket still tells."""
+    with closing(HTTPConnection("engine")) as connection, suppress(OSError, HTTPException):
+        connection.sock = socket.socket(socket.AF_UNIX)
+        connection.sock.settimeout(_PING_S)
+        connection.sock.connect(str(path))
+        connection.request("GET", "/_ping")
+        return "Libpod-Api-Version" in connection.getresponse().headers
+    return path.resolve().name == "podman.sock"
 
 
 def has_podman() -> bool:
-    """Whether it is the only engine."""
+    """Whether Podman is the machine's only engine."""
     return not has_docker() and _path("podman") is not None
 
 

@@ -14,6 +14,7 @@ from raftyard.server.settings import Settings
 from ..client.installed_server import installed_client
 from .compose_program import provide_compose
 from .dependencies import Consent, provide_dependencies
+from .engine_check import wait_for_engine
 from .firewall import active_firewall, ports_to_open
 from .first_start import accept, found_cluster
 from .listening import check_listening
@@ -40,7 +41,9 @@ def install_here(given: dict[str, str], invitation: Path | None = None, consent:
     remove_unused_programs()
     if invitation is not None:
         wait_until_joined()
-    return Installed(installed_client(ANSWER_S).url, settings, has_changed)
+    client = installed_client(ANSWER_S)
+    wait_for_engine(client)  # Outside the rollback: the previous version would not reach the engine either.
+    return Installed(client.url, settings, has_changed)
 
 
 def _prepare_machine(given: dict[str, str], invitation: Path | None, consent: Consent) -> Settings:

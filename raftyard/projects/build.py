@@ -13,6 +13,7 @@ from raftyard.actors.parsing.compose.like_compose import FINDINGS
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.projects.docker_compose import find_compose, installation_advice
 from raftyard.actors.projects.dotenv_file import variables_of
+from raftyard.actors.projects.loader import choose_compose
 from raftyard.actors.projects.services import default_image_name, name_images
 from raftyard.actors.projects.sources import Sources, project_folder, readable
 from raftyard.actors.runtimes.containers.images.names import build_mark, normalized_platform, with_tag
@@ -109,6 +110,7 @@ def _build(sources: Sources, document: dict[str, Any], stack: str, services: tup
     compose, names = find_compose(), ", ".join(services)
     if compose is None:
         raise InvalidRequest(f"{sources.label}: Docker Compose is needed to build {names}; {installation_advice()}")
+    compose = choose_compose(compose, sources, stack)
     environment, own_platform = _describe_builder(sources)
     is_foreign = platform not in ("", own_platform)
     if is_foreign:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import re
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
 from raftyard.actors.projects.compose_versions import SYSTEM_COMMANDS, ask_compose_version
+from raftyard.actors.projects.docker_compose import find_newer_compose
 from raftyard.actors.projects.limits import check_limits
 from raftyard.actors.projects.loader import TIMEOUT_S, reference_loader
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder, project_name, readable
@@ -28,7 +29,7 @@ def _ask_compose(sources: Sources, stack: str) -> dict[str, dict[str, str]]:
     """Return the hash of each service, and the version of Compose. Versions differ in what they compare, so this
     prefers the Compose that the user would type, however old."""
     with readable(sources) as copied:
-        for command in filter(None, dict.fromkeys((*SYSTEM_COMMANDS, reference_loader()))):
+        for command in _list_commands():
             version = ask_compose_version(command)
             if not version:
                 continue
@@ -41,6 +42,18 @@ def _ask_compose(sources: Sources, stack: str) -> dict[str, dict[str, str]]:
                 hashes = dict(line.split() for line in run([*options, "config", "--hash", "*"], resolved).splitlines())
                 return {service: {"config-hash": hash, "version": version} for service, hash in hashes.items()}
     return {}
+
+
+def _list_commands() -> Iterator[tuple[str, ...]]:
+    """Yield the commands for Compose, beginning with the machine's own. Later ones are only looked for if needed."""
+    yield from SYSTEM_COMMANDS
+    usual = reference_loader()
+    if usual is None:
+        return
+    if usual not in SYSTEM_COMMANDS:
+        yield usual
+    elif newer := find_newer_compose(usual):
+        yield newer.command
 
 
 def _omits_env_files(version: str) -> bool:

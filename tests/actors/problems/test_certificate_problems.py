@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 import pytest
+from msgspec.structs import replace
 
 from raftyard.actors.problems.domains import certificate_problems, expiring
 from raftyard.actors.state.values.certificates import CertificateRecord, Source
@@ -59,3 +60,9 @@ def test_one_certificate_of_several_domains_is_one_problem() -> None:
     (one,) = certificate_problems([each for each in found if each is not None])
     assert one["sentence"] == "The certificate of *.test has expired."
     assert one["reason"].endswith("browsers warn visitors of shop.test and blog.test.")
+
+
+@pytest.mark.parametrize(("days_left", "is_reported"), [(5, False), (1.5, False), (0.5, True)])
+def test_a_certificate_for_six_days_is_only_reported_when_its_renewal_is_late(days_left, is_reported):
+    short = certificate("own", days_left)
+    assert bool(told([replace(short, renew_ms=short.expires_ms - 2 * DAY_MS)])) == is_reported
