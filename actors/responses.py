@@ -889,6 +889,10 @@ class StackDetail(StackSummary):
     services: list[ServiceSummary]
     release: NotRequired[int]
     """The number of its newest release."""
+    release_index: NotRequired[int]
+    """The `log_index` of the change that has made that release."""
+    rolled_back_in: NotRequired[int]
+    """If that release deploys a Git commit that was rolled back: the number of the rollback."""
     rollback: NotRequired["StackRollback"]
     """After a rollback: what it does."""
     verdict: NotRequired["RolloutView"]
@@ -972,6 +976,8 @@ class StackRollback(TypedDict):
     """By service, in words."""
     risks: NotRequired[list[str]]
     """What needs `confirm`, with `to_release` or after an automatic rollback."""
+    remarks: NotRequired[list[str]]
+    """What it does differently than its target suggests: the guards and stops that it keeps, and what it repairs."""
     expired: NotRequired[list[str]]
     """The services that cannot return, because they were removed more than seven days ago."""
     restored: list[str]

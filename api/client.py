@@ -238,14 +238,20 @@ class Client(OutputVerbs):
         stacks: str | Iterable[str],
         *,
         to_release: int | None = None,
+        undo: int | None = None,
         confirm: bool = False,
         within: Within = None,
     ) -> list[StackDetail]:
         """Return stacks to their newest release that worked and differs from what runs, or undo their removal.
 
         `to_release` selects a release. If that changes a credential, or the image, volumes or backups of a service with
-        data, this raises Conflict, unless you `confirm`. The same applies after a complete automatic rollback."""
+        data, this raises Conflict, unless you `confirm`. The same applies after a complete automatic rollback.
+
+        `undo` is the `log_index` in the answer of `deploy`. Then only the release of that deployment is undone, and
+        Conflict is raised if it has made none, or if a newer one exists."""
         body = _rollback_body(to_release, confirm=confirm)
+        if undo is not None:
+            body = (body or {}) | {"undo": undo}
         change = self._begin_change("rollback", within)
         changed = [self._send(change, "POST", path_of("stacks", name, "rollback"), body) for name in listed(stacks)]
         for stack in changed:

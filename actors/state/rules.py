@@ -237,3 +237,7 @@ class Rules(IntEnum):
     BUILDS_ARE_EXACT = 19
     """A deployment names the image of each build, which its services get whenever they start
     (`services/kept_images.py`)."""
+    RESCALING_IS_A_RELEASE = 19
+    """A deployment that only changes a number of replicas is a release (`releases/recording.py`)."""
+    ROLLBACKS_KEEP_STOPS = 19
+    """A rollback names the services that stay stopped, and says how it was requested (`releases/restoring.py`)."""

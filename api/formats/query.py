@@ -248,6 +248,7 @@ FIELDS = {
     "offset": Field(lambda req: _whole(req, "offset", 0), _WHOLE),
     "version": Field(lambda req: _whole(req, "version", 0), _WHOLE),
     "to_release": Field(lambda req: _whole(req, "to_release", 0), _WHOLE, is_filter=True),
+    "undo": Field(lambda req: _whole(req, "undo", 0), _WHOLE, is_filter=True),
     "to_version": Field(lambda req: _whole(req, "to_version", 0), _WHOLE, is_filter=True),
     "commit": Field(lambda req: req.get_param("commit") or "", {"type": "string", "pattern": COMMIT}),
     "accept_loss": Field(lambda req: _flag(req, "accept_loss"), {"type": "boolean", "default": False}),

@@ -33,7 +33,7 @@ def _describe_change(before: ServiceSummary | None, after: ServiceSummary, field
     """Say what has happened to a service. `fields` is what the release has changed of it."""
     if before is None:
         return "created"
-    if fields:
+    if fields and not _is_only_scaled(before, after):
         return f"updated: {fields}"
     if before["replicas"] != after["replicas"] and not before.get("is_stopped"):
         return f"scaled to {after['replicas']}"
@@ -41,6 +41,11 @@ def _describe_change(before: ServiceSummary | None, after: ServiceSummary, field
         is_same = (before["spec"], before.get("pinned_image")) == (after["spec"], after.get("pinned_image"))
         return "restarted" if is_same else "updated"
     return "started" if before["running"] + before["completed"] < after["running"] + after["completed"] else ""
+
+
+def _is_only_scaled(before: ServiceSummary, after: ServiceSummary) -> bool:
+    has_same_image = before.get("pinned_image") == after.get("pinned_image")
+    return has_same_image and {**before["spec"], "replicas": 0} == {**after["spec"], "replicas": 0}
 
 
 def describe_failure(stack: str, rollout: RolloutView, logs_command: str) -> Iterator[str]:

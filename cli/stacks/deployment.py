@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
@@ -46,6 +46,7 @@ from .missing_settings import describe_missing_settings
 from .network_notes import describe_differences, describe_trusted_ranges, read_stored_specs
 from .notes import Notes
 from .other_names import warn_of_other_names, warn_of_unadopted_volumes
+from .other_releases import find_newest_release, warn_of_other_releases
 from .reading import read_project
 
 if TYPE_CHECKING:
@@ -69,6 +70,7 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
     before = find_stack(client, name)
     if before is None and deployment.is_up and not _STACK_NAME.fullmatch(name):
         raise Invalid(f"{name[:100]!r} cannot name a project; use letters and digits, with _, . or - between them")
+    newest_release = find_newest_release(client, name, before)
     notes = Notes(before if deployment.is_up else None)
     engine = find_local_engine(client) if before is None or deployment.is_up else None
     document, imports = _read_with_labels(client, deployment, notes, with_labels=engine is not None)
@@ -93,15 +95,36 @@ def deploy_stack(client: Client, deployment: Deployment) -> None:
         if imports:
             _plan_stack(client, deployment, document)  # No data is copied for a stack that will be refused.
             import_directories(client, name, document, imports, deployment.import_image)
-    deployed = _apply_deployment(client, deployment, document, before)
-    try:
-        _report_deployment(client, deployment, deployed, notes, engine, before)
-    except click.exceptions.Exit as failure:
-        if failure.exit_code != FAILED or not _pass_logins_on(client, deployment, deployed):
-            raise
+    deployed = _send_document(client, deployment, document)
+    warn_of_other_releases(client, deployed, newest_release)
+    report = partial(_report_deployment, client, notes=notes, engine=engine, before=before)
+    followed = _complete_deployment(client, deployment, document, before, deployed)
+    if not _has_failed(partial(report, deployment, followed)):
+        return
+    if _pass_logins_on(client, deployment, followed):
         deployment = replace(deployment, version=None, force_recreate=False, has_shown_dangers=True)
-        deployed = _apply_deployment(client, deployment, document, before)
-        _report_deployment(client, deployment, deployed, notes, engine, before)
+        repeated = _send_document(client, deployment, document)
+        followed = _complete_deployment(client, deployment, document, before, repeated)
+        if not _has_failed(partial(report, deployment, followed)):
+            return
+        if repeated.get("release") != deployed.get("release"):
+            deployed = repeated
+    if deployment.rolls_back_on_failure:
+        from .failed_release import undo_failed_release  # Releases start faster without it.
+
+        undo_failed_release(client, deployment, deployed)
+    raise click.exceptions.Exit(FAILED)
+
+
+def _has_failed(report: Callable[[], None]) -> bool:
+    """Report a deployment, and check whether it has failed. Raises Exit if the time is up, which is no failure."""
+    try:
+        report()
+    except click.exceptions.Exit as ended:
+        if ended.exit_code != FAILED:
+            raise
+        return True
+    return False
 
 
 def _read_with_labels(
@@ -132,13 +155,16 @@ def find_takeover(
     return takeover
 
 
-def _apply_deployment(
-    client: Client, deployment: Deployment, document: dict[str, Any], before: StackDetail | None
-) -> StackDetail:
-    """Send the document, restart what has to be restarted, and return the stack with the chosen services."""
-    name = deployment.name
+def _send_document(client: Client, deployment: Deployment, document: dict[str, Any]) -> StackDetail:
     with naming(deployment.sources.label, deployment.sources):
-        deployed = _put_stack(client, deployment, document)
+        return _put_stack(client, deployment, document)
+
+
+def _complete_deployment(
+    client: Client, deployment: Deployment, document: dict[str, Any], before: StackDetail | None, deployed: StackDetail
+) -> StackDetail:
+    """Restart what has to be restarted, and return the stack with the chosen services."""
+    name, deployed = deployment.name, deployed.copy()
     if before is not None:
         if deployment.force_recreate:
             names = [f"{name}_{service}" for service in deployment.choice.names or active_services(document)]

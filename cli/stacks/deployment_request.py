@@ -32,5 +32,6 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     is_waiting: bool = False
     timeout_s: float = 300.0
     max_monitor_s: float | None = None
+    rolls_back_on_failure: bool = False
     is_json: bool = False
     has_shown_dangers: bool = False

@@ -32,7 +32,7 @@ RELEASES: dict[str, Mutant] = {
     "chooses a release that has failed": ("_list_candidates", '== "worked"', '!= ""', STORIES),
     "chooses the release that runs": ("_find_target", "would_change_stack(timeline, target)", "True", STORIES),
     "returns a service to a version that has failed": (
-        "_choose_for_service", "_may_return(version) and ", "", STORIES,
+        "_choose_for_service", "if not may_return(version):", "if False:", STORIES,
     ),
     # check_guard
     "loses the guard of a release that it passes": ("_pass_releases", "release.number > after", "False", STORIES),
@@ -44,6 +44,8 @@ RELEASES: dict[str, Mutant] = {
         "_is_unfinished_rollback", "release.restores is None", "True", STORIES,
     ),
     # check_result
-    "only pretends to roll a service back": ("restore_release", "elif command.continues:", "elif True:", STORIES),
+    "only pretends to roll a service back": (
+        "_restore_definitions", "elif command.continues:", "elif True:", STORIES,
+    ),
     "lets an old migration hold up a rollback": ("has_finished", " or job.has_failed_in_rollback", "", STORIES),
 }  # fmt: skip

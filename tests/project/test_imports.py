@@ -175,7 +175,7 @@ def test_every_rule_catches_its_breach_and_lets_the_rest_pass() -> None:
 
 
 FREE_CHOICES = """
-    releases.choice  releases.plans  releases.wording
+    releases.choice  releases.doubts  releases.repairs  releases.plans  releases.wording
     specs.service_data  specs.database_files  specs.database_images  specs.older_updates.shared_databases
     services.starts.first_starts  releases.listing  releases.departure_choice  releases.exclusive_resources
     specs.database_backups

@@ -58,6 +58,7 @@ class Releases(Part):
         super().__init__(shared)
         self._others, self._departures = others, departures
         self._has_older_rules = partial(settings.lacks, Rules.RELEASES_ARE_RECORDED)
+        self._cannot_undo = partial(settings.lacks, Rules.ROLLBACKS_KEEP_STOPS)
         self._older = OlderRollbacks(shared, others)
 
     @handles(DescribeReleases)
@@ -67,9 +68,9 @@ class Releases(Part):
 
     @handles(DescribeStackRollback)
     def describe_stack_rollback(self, question: DescribeStackRollback) -> Promise[StackRollback]:
-        if self._has_older_rules() and question.to_release is None:
+        if self._has_older_rules() and question.to_release is None and question.undo is None:
             return self._older.describe_rollback(question.stack)
-        wanted = RollbackRequest(question.stack, to_release=question.to_release)
+        wanted = RollbackRequest(question.stack, to_release=question.to_release, undo=question.undo)
         return self._choose(wanted).then(lambda choice: choice["plan"])
 
     @handles(DescribeServiceRollback)
@@ -82,7 +83,7 @@ class Releases(Part):
     @handles(RollBackStack)
     def roll_back_stack(self, request: RollBackStack) -> Promise[StackDetail]:
         """A token for the stack may return to what it could deploy."""
-        if self._has_older_rules() and request.to_release is None:
+        if self._has_older_rules() and request.to_release is None and request.undo is None:
             return self._older.roll_back_stack(request)
         self._sender.check_sender(commands.RestoreRelease(stack=request.stack), request.by)
 
@@ -93,7 +94,9 @@ class Releases(Part):
         def send(choice: RollbackChoice) -> Promise[StackDetail]:
             return self._send(choice, request, STACK(request.stack)).then(partial(add_plan, choice["plan"]))
 
-        wanted = RollbackRequest(request.stack, to_release=request.to_release, version=request.version)
+        wanted = RollbackRequest(
+            request.stack, to_release=request.to_release, version=request.version, undo=request.undo
+        )
         return self._choose(wanted, CHANGE_S).then(send)
 
     @handles(RollBackService)
@@ -115,6 +118,9 @@ class Releases(Part):
 
     def _choose(self, wanted: RollbackRequest, patience_s: float = 0.0) -> Promise[RollbackChoice]:
         self._require_releases()
+        if wanted.undo is not None and self._cannot_undo():
+            why = "a host has an older version of Raftyard, which cannot undo a single deployment"
+            raise Conflict(why, hint=UPGRADE_ALL_HOSTS)
 
         def check(answer: RollbackChoice | RollbackRefusal) -> Promise[RollbackChoice]:
             if "code" in answer:

@@ -28,7 +28,8 @@ def describe_rollback_backups(source: Source, rollback: Rollback) -> list[Releas
         return []
     timeline = source.state.read_releases(command.stack, "" if command.stack else command.service)
     services = [*timeline.versions] if command.is_whole_stack else [spec.name for spec in command.services]
-    return _describe_undoing(source, list_undone_releases(timeline, command.release, services))
+    breaking = [release for release in timeline.releases if release.number in rollback.repaired.values()]
+    return _describe_undoing(source, [*breaking, *list_undone_releases(timeline, command.release, services)])
 
 
 def add_backup_facts(

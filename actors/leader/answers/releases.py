@@ -18,7 +18,7 @@ from ...state.releases.images import list_undone_builds
 from ...state.releases.listing import list_untested, state_release_outcome, state_version_outcome
 from ...state.releases.plans import Rollback
 from ...state.releases.reading import Timeline
-from ...state.releases.wording import ALREADY_UNDONE, describe_release, describe_rollback, list_risks
+from ...state.releases.wording import describe_release, describe_rollback, list_doubts, list_remarks, list_risks
 from ...state.rules import Rules
 from ...state.services.image_lookups import is_local_image
 from ...state.values import commands
@@ -50,7 +50,8 @@ class RollbackRefusal(TypedDict):
 
 def encode_request(request: RollbackRequest) -> str:
     """Return the `name` of the question for this rollback."""
-    return msgspec.json.encode(request).decode()
+    fields = request[:-1] if request.undo is None else request  # Older leaders refuse a field that they do not know.
+    return msgspec.json.encode(fields).decode()
 
 
 def _choose_rollback(source: Source, question: Question) -> RollbackChoice | RollbackRefusal:
@@ -97,8 +98,10 @@ def _describe_plan(state: ClusterState, request: RollbackRequest, rollback: Roll
     }
     if request.to_release is not None:
         plan["risks"] = [*list_risks(state.read_releases(request.stack, request.service), rollback)]
-    elif rollback.follows_fallback:
-        plan["risks"] = [ALREADY_UNDONE]
+    if doubts := list_doubts(rollback):
+        plan["risks"] = [*doubts, *plan.get("risks", ())]
+    if remarks := [*list_remarks(rollback)]:
+        plan["remarks"] = remarks
     if command.is_whole_stack:
         specs = tuple([(definition.name, definition.spec) for definition in command.services])
         deployment = StackPlanRequest(name=command.stack, services=specs, keeps=command.keeps)

@@ -38,7 +38,9 @@ def _describe_stack(source: Source, question: Question) -> responses.StackDetail
     ]
     detail = cast(responses.StackDetail, {**_summarize_stack(state, stack), "services": services})
     if release := state.newest_release(stack.name):
-        detail["release"] = release.number
+        detail["release"], detail["release_index"] = release.number, release.origin.index
+        if release.origin.commit and (rollback := state.find_commit_rollback(stack.name)):
+            detail["rolled_back_in"] = rollback
     first = state.service_table().all[stack.services[0].number]
     if networking := state.networking_table().get(stack.name):
         detail["docker_networks"] = networking.docker_networks

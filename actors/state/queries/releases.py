@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ..older_rollbacks import commands as older_commands, deployments as older_deployments
-from ..releases import backup_choice, departure_choice, reading
+from ..releases import backup_choice, departure_choice, doubts, reading
 from ..releases.choice import RollbackRequest, choose_rollback
 from ..releases.departures import find_last_decision
 from ..releases.images import list_rollback_builds
@@ -77,6 +77,11 @@ class ReleaseQueries:
     def choose_rollback(self, request: RollbackRequest) -> Rollback:
         """Decide what a rollback would do. Raises Refused if it has nowhere to go."""
         return choose_rollback(self._tables, request)
+
+    def find_commit_rollback(self, stack: str) -> int:
+        """Return the number of the rollback that has undone the Git commit of a stack's newest release, or 0."""
+        history = self._tables.releases.of_stack(stack)
+        return doubts.find_commit_rollback(history) if history else 0
 
     def choose_leavers(
         self, stack: str, specs: Mapping[str, ServiceSpec], keeps: Collection[str]

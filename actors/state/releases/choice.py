@@ -1,7 +1,10 @@
 """Where a rollback goes: to the newest release that worked, and differs from what runs.
 
+A service that is down because of an earlier release is repaired first (`repairs.py`), and a stopped one stays stopped.
 A rollback is a release, too. Until it has succeeded, another one continues it. After that, the same rule undoes it.
-After an automatic rollback, it needs a confirmation, or `up || rollback` would give up a good release.
+
+The user has to confirm a rollback that may not be what they mean: one that passes a release which has been undone
+already or cannot be undone, or one that brings back what they have rolled back (`doubts.py`).
 
 The leader calls `choose_rollback` when somebody asks, through whatever interface. The log only gets the result, so this
 file and `plans.py` can change without new log rules.
@@ -13,15 +16,20 @@ from collections.abc import Collection
 from itertools import takewhile
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
+from ..rules import Rules
 from ..services.commands import check_version
+from ..services.like_compose import count_stopped
 from ..services.served import has_way_back
 from ..services.stacks import check_stack_version
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 from ..tables.versions import previous_template
 from ..values.records import Refused
-from ..values.releases import Release, Version
+from ..values.releases import REMOVED, RESCALED, Release, RollbackKind, Version
 from ..values.removals import KEPT_DAYS
+from .doubts import KeptChange, Rejection, find_kept_change, list_rejections
 from .plans import (
     Rollback,
     Target,
@@ -33,6 +41,8 @@ from .plans import (
     would_change_stack,
 )
 from .reading import Timeline, read_service, read_stack
+from .repairs import find_repairs, may_return
+from .wording import describe_kept_change
 
 
 class RollbackRequest(NamedTuple):
@@ -44,13 +54,29 @@ class RollbackRequest(NamedTuple):
     to_version: int | None = None
     version: int | None = None
     """If given, the stack or service must still have this version."""
+    undo: int | None = None
+    """The log entry of a deployment of the stack. Only its release is undone, and only if that is the newest."""
+
+    @property
+    def kind(self) -> RollbackKind:
+        if self.undo is not None:
+            return "on-failure"
+        return "plain" if self.to_release is None and self.to_version is None else "selected"
 
 
 def choose_rollback(tables: ClusterTables, request: RollbackRequest) -> Rollback:
     """Decide what a rollback does, without changing anything. Raises Refused if it has nowhere to go."""
+    rollback = _choose_target(tables, request)
+    if tables.rules < Rules.ROLLBACKS_KEEP_STOPS:
+        return rollback
+    stopped = _list_stopped(tables, rollback)
+    return rollback._replace(command=replace(rollback.command, stays_stopped=stopped, kind=request.kind))
+
+
+def _choose_target(tables: ClusterTables, request: RollbackRequest) -> Rollback:
     if not request.service:
         check_stack_version(request.stack, tables.services.of_stack(request.stack), request.version)
-        return _choose_for_stack(read_stack(tables, request.stack), request.to_release)
+        return _choose_for_stack(read_stack(tables, request.stack), request)
     is_removed = request.service in tables.removed and tables.services.find(request.service) is None
     if is_removed and request.to_release is None and request.to_version is None and not request.version:
         return plan_return(tables, tables.removed[request.service])
@@ -63,17 +89,66 @@ def choose_rollback(tables: ClusterTables, request: RollbackRequest) -> Rollback
         raise Refused("invalid", "a rollback has one target; name either a release or a version")
     timeline = read_service(tables, service)
     if request.to_version is not None:
-        return plan_numbered_spec(timeline, service, request.to_version)
+        rollback = plan_numbered_spec(timeline, service, request.to_version)
+        version = timeline.find_version(service, request.to_version)
+        return _with_rejections(timeline, rollback, {service.name: version} if version else {}, "selected")
     return _choose_for_service(timeline, service, request.to_release)
+
+
+def _list_stopped(tables: ClusterTables, rollback: Rollback) -> tuple[str, ...]:
+    """List the services of a rollback that the user has stopped. Those that a release has stopped start again."""
+    definitions = {definition.name: definition for definition in rollback.command.services}
+    displaced = [
+        name for leaver in tables.services.departing() if leaver.departure for name in leaver.departure.displaced
+    ]
+    stopped = []
+    for name in definitions:
+        service = tables.services.find(name)
+        if service is not None and not service.has_made_way and name not in displaced and _is_stopped(tables, service):
+            stopped.append(name)
+    # A job only runs for a moment, and the services that wait for it could not return without it.
+    running = [definition.spec for name, definition in definitions.items() if name not in stopped]
+    awaited = [name for spec in running for name, condition in spec.depends_on.items() if condition == "completed"]
+    return tuple([name for name in stopped if name not in awaited])
+
+
+def _is_stopped(tables: ClusterTables, service: Service) -> bool:
+    """Check whether a service was stopped, or all of its containers were, with Docker."""
+    return service.is_stopped or 0 < service.replicas <= count_stopped(tables, service)
+
+
+def _with_rejections(
+    timeline: Timeline, rollback: Rollback, versions: dict[str, Version], kind: RollbackKind
+) -> Rollback:
+    """Add the doubts about the versions that return although the user has rolled them back."""
+    changed = [name for name, fields in rollback.changes.items() if fields != RESCALED]
+    rejections = list_rejections(timeline, {name: versions[name] for name in changed if name in versions})
+    service = rollback.command.service
+    doubts = [rejection for rejection in rejections if not _is_meant(timeline, rejection, service, kind)]
+    return rollback._replace(doubts=(*rollback.doubts, *doubts))
+
+
+def _is_meant(timeline: Timeline, rejection: Rejection, service: str, kind: RollbackKind) -> bool:
+    """Check whether the user undoes their last rollback, by repeating its command or by selecting what it replaced."""
+    earlier = rejection.rollback
+    last_number = timeline.versions[service][-1].release if service else timeline.releases[-1].number
+    if earlier.number != last_number:
+        return False
+    is_same_command = earlier.rollback_kind == "plain" and earlier.restores_one_service == bool(service)
+    return is_same_command or kind == "selected"
 
 
 # -- stacks
 
 
-def _choose_for_stack(timeline: Timeline, number: int | None) -> Rollback:
+def _choose_for_stack(timeline: Timeline, request: RollbackRequest) -> Rollback:
     if not timeline.releases:
         raise Refused("unknown-stack", f"there is no stack {timeline.stack}")
-    newest = timeline.releases[-1]
+    newest, number = timeline.releases[-1], request.to_release
+    if request.undo is not None:
+        if number is not None:
+            raise Refused("invalid", "a rollback has one target; name either a release or a deployment to undo")
+        return _plan_undo(timeline, request.undo)
     is_unfinished = _is_unfinished_rollback(timeline, newest)
     if is_unfinished and not newest.restores_one_service and number in (None, newest.restores):
         return _continue_rollback(timeline, newest)
@@ -83,15 +158,31 @@ def _choose_for_stack(timeline: Timeline, number: int | None) -> Rollback:
     if is_unfinished and (target is None or _would_undo(timeline, target, newest)):
         return _continue_rollback(timeline, newest)
     if target is None:
-        raise Refused("invalid", f"{_explain_no_target(timeline)}; deploy the file that you want instead")
-    is_further_back = target.release is not _list_candidates(timeline)[-1]
-    follows_fallback = is_further_back and timeline.is_undone_automatically()
-    return plan_stack(timeline, target)._replace(follows_fallback=follows_fallback)
+        raise Refused("invalid", _explain_no_target(timeline))
+    return _with_rejections(timeline, _plan_found(timeline, target), target.versions, "plain")
+
+
+def _plan_found(timeline: Timeline, target: Target) -> Rollback:
+    """Plan the return to a target that we have chosen, with the doubts about the releases that it passes."""
+    rollback = plan_stack(timeline, target)
+    passed = [release for release in _list_candidates(timeline) if release.number > target.release.number]
+    if not passed:
+        return rollback
+    newest = timeline.releases[-1]
+    has_undone_itself = newest.rollback_kind == "on-failure" and newest in passed
+    if has_undone_itself or timeline.is_undone_automatically():
+        return rollback._replace(follows_fallback=True)
+    kept = _find_kept_since(timeline, passed[0])
+    return rollback._replace(doubts=(kept,) if kept else ())
+
+
+def _find_kept_since(timeline: Timeline, release: Release) -> KeptChange | None:
+    return find_kept_change(timeline, timeline.versions_in(release), release.number)
 
 
 def _find_target(timeline: Timeline) -> Target | None:
     for release in reversed(_list_candidates(timeline)):
-        target = _select_versions(timeline, release)
+        target = _with_repairs(timeline, _select_versions(timeline, release))
         if target.versions and would_change_stack(timeline, target):
             return _with_removed_since(timeline, target)
     return None
@@ -129,15 +220,27 @@ def _select_versions(timeline: Timeline, release: Release, insisted: Collection[
     return Target(release, versions)
 
 
+def _with_repairs(timeline: Timeline, target: Target, insisted: Collection[str] = ()) -> Target:
+    """Give the services that are down, and were already in the target, the versions with which they last worked."""
+    release, versions, repaired = target.release, dict(target.versions), {}
+    recorded = timeline.versions_in(release)
+    for name, repair in find_repairs(timeline).items():
+        if name in insisted or name not in recorded or repair.release > release.number:
+            continue
+        if repair.version is None:
+            versions.pop(name, None)
+            release = replace(release, services={other: id for other, id in release.services.items() if other != name})
+        elif name not in versions or recorded[name].spec.is_job:
+            versions[name] = repair.version
+        if not recorded[name].spec.is_job:
+            repaired[name] = repair.release
+    return Target(release, versions, repaired)
+
+
 def _find_working(timeline: Timeline, name: str, version: Version) -> Version | None:
     """Return this version if it worked, or else the last one before it that did."""
-    working = [other for other in timeline.versions[name] if other.id <= version.id and _may_return(other)]
+    working = [other for other in timeline.versions[name] if other.id <= version.id and may_return(other)]
     return working[-1] if working else None
-
-
-def _may_return(version: Version) -> bool:
-    """A first version that was replaced before it could start gets the benefit of the doubt."""
-    return version.has_worked or (version.id == 1 and version.progress == "starting")
 
 
 def _is_rejected_job(name: str, recorded: dict[str, Version], working: dict[str, Version | None]) -> bool:
@@ -160,12 +263,44 @@ def _with_removed_since(timeline: Timeline, target: Target) -> Target:
         if name not in timeline.services and version.has_worked and not version.spec.is_job
         if name not in target.versions
     }
-    return Target(target.release, target.versions | removed)
+    return target._replace(versions=target.versions | removed)
 
 
 def _plan_named(timeline: Timeline, number: int) -> Rollback:
     release = _require_release(timeline, number)
-    return plan_stack(timeline, _select_versions(timeline, release, insisted=release.changes))
+    target = _select_versions(timeline, release, insisted=release.changes)
+    target = _with_repairs(timeline, target, insisted=release.changes)
+    return _with_rejections(timeline, plan_stack(timeline, target), target.versions, "selected")
+
+
+def _plan_undo(timeline: Timeline, log_index: int) -> Rollback:
+    """Plan the return to what ran before the deployment in this log entry. What it has not changed stays as it is."""
+    *earlier, own = timeline.releases
+    if own.origin.index > log_index:
+        raise Refused("invalid", f"release {own.number} is newer than this deployment, so nothing was rolled back")
+    if own.origin.index < log_index:
+        raise Refused("invalid", "this deployment has made no release, so nothing was rolled back")
+    if not earlier:
+        raise Refused("invalid", f"stack {timeline.stack} has no previous deployment, so nothing was rolled back")
+    if not own.services.keys() <= timeline.services.keys():
+        raise Refused("invalid", "services have been removed since this deployment, so nothing was rolled back")
+    versions = {
+        name: version
+        for name, version in _select_versions(timeline, earlier[-1]).versions.items()
+        if _has_changed(timeline, own, name) or timeline.is_current(name, version)
+    }
+    target = Target(earlier[-1], versions)
+    if not would_change_stack(timeline, target):
+        raise Refused("invalid", f"nothing is left of release {own.number} that a rollback could undo")
+    return plan_stack(timeline, target)
+
+
+def _has_changed(timeline: Timeline, release: Release, name: str) -> bool:
+    """Check whether a release has changed a service. It also lists those as removed that were gone before it."""
+    removed = timeline.tables.removed.get(name)
+    if release.changes.get(name) == REMOVED and removed is not None and timeline.tables.services.find(name) is None:
+        return removed.index >= release.origin.index
+    return name in release.changes
 
 
 def _is_unfinished_rollback(timeline: Timeline, release: Release) -> bool:
@@ -188,12 +323,16 @@ def _continue_rollback(timeline: Timeline, rollback: Release) -> Rollback:
 
 
 def _explain_no_target(timeline: Timeline) -> str:
-    stack = timeline.stack
+    stack, candidates = timeline.stack, _list_candidates(timeline)
+    if candidates and (kept := _find_kept_since(timeline, candidates[0])):
+        return describe_kept_change(kept)
     if len(timeline.releases) == 1:
-        return f"stack {stack} has no previous deployment"
-    if any(0 in release.services.values() for release in timeline.releases):
-        return f"stack {stack} has nothing to undo, except for services that were removed over {KEPT_DAYS} days ago"
-    return f"no earlier release of stack {stack} has worked and differs from what runs"
+        why = f"stack {stack} has no previous deployment"
+    elif any(0 in release.services.values() for release in timeline.releases):
+        why = f"stack {stack} has nothing to undo, except for services that were removed over {KEPT_DAYS} days ago"
+    else:
+        why = f"no earlier release of stack {stack} has worked and differs from what runs"
+    return f"{why}; deploy the file that you want instead"
 
 
 def _require_release(timeline: Timeline, number: int) -> Release:
@@ -215,19 +354,35 @@ def _choose_for_service(timeline: Timeline, service: Service, number: int | None
         version = timeline.versions_in(_require_release(timeline, number)).get(name)
         if version is None:
             raise Refused("invalid", f"release {number} does not have {name}; choose another one")
-        return plan_service(timeline, service, version)
+        return _with_rejections(timeline, plan_service(timeline, service, version), {name: version}, "selected")
+    kept = None
     for version in reversed(timeline.versions.get(name, ())):
-        if _may_return(version) and would_change_services(timeline, {name: version}):
-            current = timeline.versions[name][-1]
-            follows_fallback = version is not current and current.is_sound_fallback
-            return plan_service(timeline, service, version)._replace(follows_fallback=follows_fallback)
+        if not may_return(version):
+            continue
+        if would_change_services(timeline, {name: version}):
+            return _plan_found_version(timeline, service, version, kept)
+        kept = find_kept_change(timeline, {name: version}, version.release)
     is_updating = service.update is not None and service.update.completed_ms is None
-    if is_updating and has_way_back(service) and _may_return(timeline.versions[name][-1]):
+    if is_updating and has_way_back(service) and may_return(timeline.versions[name][-1]):
         # An unfinished restart is all that there is to undo.
         return plan_numbered_spec(timeline, service, previous_template(service))
+    if kept is not None:
+        raise Refused("no-earlier", describe_kept_change(kept))
     if len(timeline.versions.get(name, ())) <= 1:
         raise Refused("no-earlier", f"{name} has no previous spec")
     raise Refused("no-earlier", f"no earlier version of {name} has worked and differs from what runs")
+
+
+def _plan_found_version(timeline: Timeline, service: Service, version: Version, kept: KeptChange | None) -> Rollback:
+    """Plan the return to a version that we have chosen. `kept` is a newer change that it passes."""
+    rollback, current = plan_service(timeline, service, version), timeline.versions[service.name][-1]
+    release = timeline.find_release(current.release)
+    has_undone_itself = release is not None and release.rollback_kind == "on-failure" and current.has_worked
+    if version is not current and (current.is_sound_fallback or has_undone_itself):
+        rollback = rollback._replace(follows_fallback=True)
+    elif kept is not None:
+        rollback = rollback._replace(doubts=(kept,))
+    return _with_rejections(timeline, rollback, {service.name: version}, "plain")
 
 
 def _find_unfinished_rollback(timeline: Timeline, service: Service) -> Release | None:

@@ -3,11 +3,12 @@ replicas, ties, copies and major upgrades."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ..access.domain_guards import guards_of
 from ..domains.kept_guards import keep_guards_since
 from ..services.volume_sharing import written_volumes
 from ..specs.backups import keep_backup_additions
@@ -21,9 +22,10 @@ from ..tables.services import Service, with_count_of
 from ..tables.versions import capture_version, earlier_image, earlier_specs
 from ..values.commands import RestoreRelease
 from ..values.records import Refused
-from ..values.releases import ADDED, REMOVED, Release, Version
+from ..values.releases import ADDED, REMOVED, RESCALED, Release, Version
 from ..values.removals import Definition, RemovedService
 from .differences import list_differences
+from .doubts import Doubt
 from .guards import Versions, find_owners, keep_passed_guards, with_owners
 from .reading import Timeline, find_last_change, list_services, read_stack
 
@@ -33,6 +35,8 @@ class Target(NamedTuple):
 
     release: Release
     versions: dict[str, Version]
+    repaired: Mapping[str, int] = {}
+    """The services that are down and get an even earlier version, each with the release that has broken it."""
 
 
 class Rollback(NamedTuple):
@@ -47,6 +51,12 @@ class Rollback(NamedTuple):
     """The services that cannot return."""
     follows_fallback: bool = False
     """Whether it undoes what has worked, although the user may mean a failure that has been undone already."""
+    doubts: tuple[Doubt, ...] = ()
+    """Further reasons why the user may mean something else."""
+    repaired: Mapping[str, int] = {}
+    """As in a `Target`."""
+    guarded: tuple[str, ...] = ()
+    """The services whose domains keep guards that the target did not have."""
 
     def continuing(self, rollback: Release) -> Rollback:
         """Mark a return to an unfinished rollback as the continuation of that."""
@@ -59,7 +69,9 @@ class Rollback(NamedTuple):
 
 def would_change_stack(timeline: Timeline, target: Target) -> bool:
     """Check whether a target differs from what runs, apart from what a rollback keeps."""
-    return bool(_list_leaving(timeline, target)) or would_change_services(timeline, target.versions)
+    if _list_leaving(timeline, target) or _list_rescaled(timeline, target):
+        return True
+    return would_change_services(timeline, target.versions)
 
 
 def would_change_services(timeline: Timeline, versions: Versions) -> bool:
@@ -90,6 +102,8 @@ def plan_stack(timeline: Timeline, target: Target) -> Rollback:
     if not versions and not leaving:
         raise Refused("invalid", f"no service of release {release.number} can return; choose another release")
     changes = _list_changes(timeline, versions) | dict.fromkeys(leaving, REMOVED)
+    for name in _list_rescaled(timeline, target):
+        changes[name] = changes.get(name, ()) + RESCALED
     withdrawn = _find_withdrawn_volumes(timeline, release, versions, staying)
     definitions, uncounted = [], []
     for name, version in (versions or staying).items():
@@ -117,7 +131,14 @@ def plan_stack(timeline: Timeline, target: Target) -> Rollback:
         continues=not changes and any(_is_falling_back(timeline.services[name]) for name in versions),
     )
     kept = [name for name in staying if name in recorded and not timeline.is_current(name, recorded[name])]
-    return Rollback(command, changes, tuple(kept), _list_expired(timeline, release))
+    return Rollback(
+        command,
+        changes,
+        kept=tuple(kept),
+        expired=_list_expired(timeline, release),
+        repaired={name: number for name, number in target.repaired.items() if name in changes},
+        guarded=_list_guarded(target.versions, versions),
+    )
 
 
 def plan_service(timeline: Timeline, service: Service, version: Version) -> Rollback:
@@ -125,7 +146,9 @@ def plan_service(timeline: Timeline, service: Service, version: Version) -> Roll
     versions = {service.name: version}
     if not timeline.is_current(service.name, version):
         versions = _pass_releases(timeline, versions, after=version.release)
-    return _plan_update(timeline, service, _keep_present_settings(timeline, versions)[service.name])
+    versions = _keep_present_settings(timeline, versions)
+    rollback = _plan_update(timeline, service, versions[service.name])
+    return rollback._replace(guarded=_list_guarded({service.name: version}, versions))
 
 
 def plan_numbered_spec(timeline: Timeline, service: Service, number: int) -> Rollback:
@@ -272,6 +295,12 @@ def _list_leaving(timeline: Timeline, target: Target) -> list[str]:
     return [name for name in timeline.services if name not in target.release.services]
 
 
+def _list_rescaled(timeline: Timeline, target: Target) -> list[str]:
+    """List the existing services that return to another number of replicas."""
+    present = {name: service.spec.replicas for name, service in timeline.services.items() if name in target.versions}
+    return [name for name, replicas in present.items() if _count_replicas(timeline, name, target.release) != replicas]
+
+
 def _list_expired(timeline: Timeline, release: Release) -> tuple[str, ...]:
     return tuple([name for name, id in release.services.items() if not id and name not in timeline.services])
 
@@ -301,6 +330,16 @@ def _keep_present_settings(timeline: Timeline, versions: Versions) -> dict[str, 
             spec = replace(spec, force_update=running[name].spec.force_update)
         kept[name] = replace(version, spec=spec)
     return kept
+
+
+def _list_guarded(recorded: Versions, planned: Versions) -> tuple[str, ...]:
+    """List the services that are planned with a guard which their recorded version lacks."""
+    guarded = []
+    for name, version in recorded.items():
+        known = guards_of(version.spec)
+        if any(guard not in known for guard in guards_of(planned[name].spec)):
+            guarded.append(name)
+    return tuple(guarded)
 
 
 def _has_current_build(timeline: Timeline, name: str, version: Version) -> bool:
@@ -345,7 +384,9 @@ def _count_replicas(timeline: Timeline, name: str, target: Release) -> int:
     replicas = timeline.versions[name][-1].spec.replicas
     for release in reversed(timeline.releases):
         before, after = release.rescaled.get(name, (replicas, replicas))
-        if release.number > target.number and after == replicas:
+        # Long ago, a user may have scaled to zero for a moment. That is no reason to take the service down now.
+        may_return = before > 0 or release is timeline.releases[-1]
+        if release.number > target.number and after == replicas and may_return:
             replicas = before
     return replicas
 

@@ -1,7 +1,8 @@
 """Records what a log entry has done to services, after it has been applied.
 
 A service that has another spec or image than before gets a new version, and the new versions of one change are a
-release. Restarts, scaling, stops and removals change neither, so they need no rules of their own.
+release. Restarts, scaling, stops and removals change neither, so they need no rules of their own. A deployment that
+changes a number of replicas is a release too, although the service keeps its version.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from ..tables.services import Service
 from ..tables.versions import capture_version
 from ..values import commands as c
 from ..values.changes import Change
-from ..values.releases import ADDED, REMOVED, Origin, Release, Runs, Version
+from ..values.releases import ADDED, REMOVED, RESCALED, Origin, Release, Runs, Version
 from .backups import review_wait
 from .differences import list_differences
 from .reading import list_services
@@ -73,6 +74,7 @@ class _Recorder:
         self._release = self._begin_release()
         self._changes: dict[str, tuple[str, ...]] = {}
         self._rescaled: dict[str, tuple[int, int]] = {}
+        self._raised_from_zero: dict[str, tuple[int, int]] = {}
 
     def _begin_release(self) -> Release:
         """Return the release to which the entry's changes belong, if it has any."""
@@ -96,6 +98,7 @@ class _Recorder:
                 restores=command.release,
                 restores_one_service=bool(command.service),
                 restores_failure=not has_worked,
+                rollback_kind=command.kind,
             )
         return release
 
@@ -104,6 +107,8 @@ class _Recorder:
         for service in self._services:
             self._record_service(service)
             record_outcome(self._tables, service)
+        if self._rescaled or self._raised_from_zero:
+            self._record_rescaling()
         if self._changes or self._removes_services() or self._accepts_fallback():
             self._store_release()
             forget_old_releases(self._tables, self._stack, history)
@@ -122,8 +127,11 @@ class _Recorder:
             self._history.add_version(name, now)
             self._changes[name] = ADDED
             return
-        if last.spec.replicas not in (0, service.spec.replicas):
-            self._rescaled[name] = last.spec.replicas, service.spec.replicas
+        if last.spec.replicas != service.spec.replicas:
+            counts = self._rescaled if last.spec.replicas else self._raised_from_zero
+            counts[name] = last.spec.replicas, service.spec.replicas
+        if is_rollback and service.is_stopped:
+            now = self._trust_restored(name, now)
         fields = self._compare(service, last, now)
         if not fields:
             self._continue_version(name, last, now)
@@ -136,6 +144,30 @@ class _Recorder:
             has_same_replicas = (last.service_number, last.template) == (now.service_number, now.template)
             self._history.add_version(name, replace(now, runs=last.runs if has_same_replicas else Runs()))
             self._changes[name] = fields
+
+    def _record_rescaling(self) -> None:
+        """Add the numbers of replicas that a deployment or a rollback of the stack has set to its changes."""
+        command = self._command
+        if self._tables.rules < Rules.RESCALING_IS_A_RELEASE or not isinstance(command, c.PutStack | c.RestoreRelease):
+            return
+        if isinstance(command, c.RestoreRelease) and not command.is_whole_stack:
+            return
+        # A rollback should only take the last replica away if the release has done nothing else.
+        if not self._changes:
+            self._rescaled |= self._raised_from_zero
+        for name in self._rescaled:
+            if name not in command.keeps_replicas:
+                self._changes[name] = self._changes.get(name, ()) + RESCALED
+
+    def _trust_restored(self, name: str, version: Version) -> Version:
+        """Count the version of a stopped service as working if it has worked before, or the rollback would never end.
+        It is judged again once it runs."""
+        command = self._command
+        assert isinstance(command, c.RestoreRelease)
+        has_served = any(definition.name == name and definition.has_served for definition in command.services)
+        if has_served and name in command.stays_stopped:
+            return replace(version, progress="worked", trial="due")
+        return version
 
     def _add_returned(self, name: str, version: Version) -> None:
         """After `down`, `up web` and `up`, a rollback has to undo the change of web, and not remove the others."""
@@ -207,7 +239,8 @@ class _Recorder:
         """Check whether a deployment asks for the mixture that a partly failed release has left. No release has it."""
         if not isinstance(self._command, c.PutStack):
             return False
-        last = [self._history.versions[one.name][-1] for one in self._services if one.name in self._newest.changes]
+        changed = [service.name for service in self._services if service.name in self._newest.changes]
+        last = [self._history.versions[name][-1] for name in changed]
         return any(version.is_fallback for version in last) and not all(version.is_fallback for version in last)
 
     def _store_release(self) -> None:

@@ -12,6 +12,7 @@ from ..services.outcomes import record_outcome
 from ..services.retries import retry_failures
 from ..services.stacks import put_stack
 from ..services.standby_checks import check_standbys
+from ..services.stopping import stop_replicas
 from ..services.volume_sharing import check_no_successor, withdraw_forgotten_volumes, withdraw_volumes
 from ..specs.service import is_same_template
 from ..tables.cluster_tables import ClusterTables
@@ -28,6 +29,14 @@ from .reading import find_last_change
 def restore_release(tables: ClusterTables, change: Change, command: c.RestoreRelease) -> Outcome:
     """Give a stack or a service the specs and exact images in the command."""
     _check_unchanged(tables, command)
+    outcome = _restore_definitions(tables, change, command)
+    for name in command.stays_stopped:
+        # If only its containers were stopped, its update would wait for them forever.
+        stop_replicas(tables, change, tables.services.known(name))
+    return outcome
+
+
+def _restore_definitions(tables: ClusterTables, change: Change, command: c.RestoreRelease) -> Outcome:
     if command.is_whole_stack:
         _deploy_definitions(tables, change, command)
         change.emit("stack-rolled-back", stack=command.stack)
@@ -72,7 +81,7 @@ def _deploy_definitions(tables: ClusterTables, change: Change, command: c.Restor
     if change.is_limited:
         check_owner(tables, deployment, (command.stack,))
     templates = {service.name: service.template for service in tables.services.of_stack(command.stack)}
-    put_stack(tables, change, deployment)
+    put_stack(tables, change, deployment, command.stays_stopped)
     for definition in command.services:
         _restore_details(tables, change, tables.services.known(definition.name), definition)
     for definition in command.services:  # Another image also renews the pre_start steps of its service.

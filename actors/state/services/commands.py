@@ -82,13 +82,18 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
     return outcome
 
 
-def put_accepted(tables: ClusterTables, change: Change, command: c.PutService, stack: str = "") -> Outcome:
-    """Create a service, or replace its spec, after all checks have passed. `stack` is being deployed with it."""
+def put_accepted(
+    tables: ClusterTables, change: Change, command: c.PutService, stack: str = "", *, starts: bool = True
+) -> Outcome:
+    """Create a service, or replace its spec, after all checks have passed. `stack` is being deployed with it. A
+    stopped service is started, unless `starts` is false."""
     service = tables.services.find(command.name)
     if service is not None:
         record_outcome(tables, service)
-    had_stops = service is not None and bool(service.stopped_slots)
-    is_started = (service is not None and start_replicas(tables, change, service)) or had_stops
+    is_started = False
+    if service is not None and starts:
+        had_stops = bool(service.stopped_slots)
+        is_started = start_replicas(tables, change, service) or had_stops
     before = None if service is None else service.spec
     spec = with_secrets_of(command.spec, before)
     if tables.rules >= Rules.CREDENTIALS_ARE_HIDDEN:

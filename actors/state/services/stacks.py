@@ -27,7 +27,9 @@ from .running_jobs import select_runs
 from .standby_checks import check_standbys
 
 
-def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Outcome:
+def put_stack(
+    tables: ClusterTables, change: Change, command: c.PutStack, stays_stopped: tuple[str, ...] = ()
+) -> Outcome:
     """Create or update the services of a stack, and remove the omitted ones, now or as `leavers`."""
     requested = command
     before, command = tables.services.of_stack(command.name), complete_stack(tables, command)
@@ -59,7 +61,7 @@ def put_stack(tables: ClusterTables, change: Change, command: c.PutStack) -> Out
             looks_up=command.looks_up,
             pulls=name in command.pulls,
         )
-        outcome = service_commands.put_accepted(tables, change, put, command.name)
+        outcome = service_commands.put_accepted(tables, change, put, command.name, starts=name not in stays_stopped)
         is_changed |= not outcome.duplicate
         service = tables.services.find(name)
         assert service is not None

@@ -29,7 +29,7 @@ from .history import HistoryEntry, ProblemChange
 from .major_upgrades import Phase
 from .notifications import ToldProblem
 from .registry_logins import RegistryLogin
-from .releases import ReleaseBackup
+from .releases import ReleaseBackup, RollbackKind
 from .removals import Definition
 from .standbys import Decision
 from .volume_backups import AnonymousPath, BackupJobKind, Snapshot, SshKey
@@ -56,6 +56,7 @@ NEWER: dict[str, int] = {
         ("Observe.listeners", "Listener", "Ended.was_first_start", "PutStack.inferred_restarts"),
         int(Rules.SUCCESS_NEEDS_EVIDENCE),
     ),
+    **dict.fromkeys(("RestoreRelease.stays_stopped", "RestoreRelease.kind"), int(Rules.ROLLBACKS_KEEP_STOPS)),
     "PutStack.builds": int(Rules.BUILDS_ARE_EXACT),
     "Notice.cause": int(Rules.CAUSES_ARE_VALUES),
     "RecordNotes": int(Rules.NOTES_ARE_RECORDED),
@@ -538,6 +539,9 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     """Whether the `pre_start` steps of the `service` return or leave with it, as in a deployment."""
     leavers: tuple[Leaver, ...] = ()
     """As in PutStack."""
+    stays_stopped: tuple[str, ...] = ()
+    """The services that get their definitions, but are not started."""
+    kind: RollbackKind = "plain"
 
     @property
     def name(self) -> str:

@@ -10,6 +10,11 @@ from ..specs.service import ServiceSpec
 
 ADDED, REMOVED = ("added",), ("removed",)
 """The changes of a service that a release has added or removed."""
+RESCALED = ("replicas",)
+"""The changes of a service of which a release has only changed the number of replicas."""
+
+RollbackKind = Literal["plain", "selected", "on-failure"]
+"""How a rollback was requested: without a target, with one, or by a deployment that has failed."""
 
 Progress = Literal["starting", "pending", "worked", "failed"]
 """How far a version has come. starting: it has replaced nothing, and nothing holds its first replicas back."""
@@ -121,7 +126,7 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     lost_failure: bool = False
     """Whether it has failed because of a service that has expired since."""
     rescaled: dict[str, tuple[int, int]] = {}
-    """The numbers of replicas before and after it, where its file has changed them along with something else."""
+    """The numbers of replicas before and after it, where its file has changed them."""
     withdrawn_volumes: dict[str, tuple[str, ...]] = {}
     """See `Definition`."""
     document: str = ""
@@ -129,6 +134,7 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     absent: tuple[str, ...] = ()
     """Services that its file has kept while they were down. They become part of it when they return."""
     backups: tuple[ReleaseBackup, ...] = ()
+    rollback_kind: RollbackKind = "plain"
 
 
 class SavedReleases(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -32,11 +32,12 @@ export async function stackRollback({ actions, cluster }, stack, release) {
   const { risks = [], dangers = [], kept = [], expired = [] } = plan,
     lines = linesOf(plan, stack),
     target = plan.release ? `release ${plan.release}` : 'its previous deployment';
-  if (!lines.length) throw new Error(`Stack ${stack} already runs ${target}.`);
+  if (!lines.length) throw new Error([`Stack ${stack} already runs ${target}.`, ...plan.remarks ?? []].join(' '));
   return {
     title: `Roll stack ${stack} back to ${target}?`,
     lines: [
       ...lines,
+      ...plan.remarks ?? [],
       ...risks,
       ...dangers.map(({ sentence }) => sentence),
       ...kept.map((name) => `${name} stays as it is, because no earlier version of it has worked.`),
@@ -78,7 +79,7 @@ export async function serviceRollback({ actions, cluster }, name) {
     return [
       version && imageChange(service, version),
       ...lines,
-      ...(value === CHOSEN ? [...plan.risks ?? [], ...restoreAdvice(plan)] : []),
+      ...(value === CHOSEN ? [...plan.remarks ?? [], ...plan.risks ?? [], ...restoreAdvice(plan)] : []),
     ];
   };
   return {

@@ -59,7 +59,7 @@ def _lay_out(answer: Answer) -> Iterator[Rows | str]:
 def releases(client: Client, selection: Selection) -> Answer:
     """List the last ten releases of the project in this directory, or of the stack NAME.
 
-    Every deployment or rollback that changes a service is a release. Restarting, scaling and stopping are not.
+    Every deployment or rollback that changes a service is a release. `restart`, `scale` and `stop` make none.
     `raftyard rollback NUMBER` returns to one of them.
     """
     if len(selection.names) + bool(selection.project) > 1:

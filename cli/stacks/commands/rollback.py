@@ -38,6 +38,8 @@ class RollbackOptions(NamedTuple):
     to_version: int | None = None
     is_dry_run: bool = False
     is_agreed: bool = False
+    undo: int | None = None
+    """The log index of the one deployment to undo."""
 
 
 @click.command("rollback")
@@ -63,7 +65,7 @@ def rollback(
 
     The data in volumes is not rolled back, and neither are your files, so the next `raftyard up` deploys them again.
     If the data was backed up before the undone releases, this prints the command that restores it.
-    A second rollback continues the first until that has succeeded, and then undoes it.
+    Stopped services stay stopped. A second rollback continues the first until that has succeeded, and then undoes it.
     """
     selection, to_release = _split_release(client, selection)
     options = RollbackOptions(timeout_s if is_waiting else None, to_release, to_version, is_dry_run, is_agreed)
@@ -73,7 +75,7 @@ def rollback(
         raise Invalid("--to-version needs the name of a service; a stack takes a number from `raftyard releases`")
     else:
         stack = selection.names[0] if selection.names else selection.project or require_project_name()
-        _roll_back_stack(client, stack, None, options)
+        roll_back_whole_stack(client, stack, None, options)
 
 
 def _split_release(client: Client, selection: Selection) -> tuple[Selection, int | None]:
@@ -135,12 +137,13 @@ def roll_back_stack(
     domains keep their passwords and address lists. Once a rollback has succeeded, a second one undoes it.
     """
     options = RollbackOptions(timeout_s if is_waiting else None, release, is_dry_run=is_dry_run, is_agreed=is_agreed)
-    _roll_back_stack(client, name, version, options)
+    roll_back_whole_stack(client, name, version, options)
 
 
-def _roll_back_stack(client: Client, name: str, version: int | None, options: RollbackOptions) -> None:
+def roll_back_whole_stack(client: Client, name: str, version: int | None, options: RollbackOptions) -> None:
+    """Show the plan, ask if it has risks, and roll back. With a `version`, the stack must still have that."""
     path = f"stacks/{name}/rollback"
-    plan = client.ask("GET", path, to_release=options.to_release)
+    plan = client.ask("GET", path, to_release=options.to_release, undo=options.undo)
     _echo_plan(f"stack {name}", plan, name)
     if options.is_dry_run:
         echo_restore_advice(plan.get("undoing_backups", ()), is_rolled_back=False)
@@ -189,6 +192,8 @@ def roll_back_services(client: Client, names: Sequence[str], options: RollbackOp
 
 
 def _make_body(plan: Answer, options: RollbackOptions) -> Answer | None:
+    if options.undo is not None:
+        return {"undo": options.undo, "confirm": options.is_agreed or bool(plan.get("risks"))}
     # A rollback that is under way could succeed before this request arrives, which would then undo it.
     if release := options.to_release or (plan.get("continues") and plan["release"]):
         return {"to_release": release, "confirm": True}
@@ -230,6 +235,8 @@ def _echo_plan(subject: str, plan: Answer, stack: str = "") -> None:
     changes |= dict.fromkeys(plan.get("expired", ()), "not restored, because the removal is more than seven days old")
     for line in group_changes(changes, stack):
         click.echo(f"  {printable(line)}")
+    for remark in plan.get("remarks", ()):
+        click.echo(printable(remark))
     echo_dangers(plan.get("dangers", ()))
     for risk in plan.get("risks", ()):
         click.echo(f"warning: {printable(risk)}", err=True)

@@ -42,6 +42,12 @@ from .deployment_options import with_deployment_options
     metavar="SECONDS",
     help="Time limit for waiting.",
 )
+@click.option(
+    "--rollback-on-failure",
+    "rolls_back_on_failure",
+    is_flag=True,
+    help="If the release fails, undo all of it. The exit code is still 1.",
+)
 @click.option("-d", "--detach", is_flag=True, expose_value=False, help="Ignored: replicas always run detached.")
 @click.option("--remove-orphans", is_flag=True, help="With SERVICE, also remove services that have left the files.")
 @click.option("--quiet-pull", "--quiet-build", "--no-color", is_flag=True, expose_value=False, hidden=True)
@@ -73,6 +79,8 @@ def up(
     replicas = dict(map(_parse_scale, scale))
     choice = ServiceChoice(services, with_dependencies=not no_deps, replicas=replicas, removes_orphans=remove_orphans)
     deployment = Deployment(is_up=True, max_monitor_s=UP_MONITOR_S, choice=choice, pull=pull == "always", **options)
+    if deployment.rolls_back_on_failure and not deployment.is_waiting:
+        raise click.UsageError("--rollback-on-failure has to wait for the release; omit --no-wait")
     if is_dry_run:
         from .preview import preview_deployment
 

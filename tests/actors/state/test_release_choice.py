@@ -49,7 +49,6 @@ NO_RELEASES = {
     "restart": lambda shop: shop.do(c.RestartService(name="web")),
     "forced update": lambda shop: edit(shop, force_update=7),
     "scaling": lambda shop: [edit(shop, replicas=1 + count % 2) for count in range(13)],
-    "scaling in the file": lambda shop: shop.begin(web={"image": "2", "replicas": 2}),
     "stop": lambda shop: shop.do(c.StopService(name="web")),
     "the same file": lambda shop: shop.begin(web="2"),
     "down and up": lambda shop: (shop.do(c.RemoveStack(name="shop")), shop.begin(web="2")),

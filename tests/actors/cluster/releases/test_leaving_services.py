@@ -254,6 +254,17 @@ def test_it_returns_to_data_that_no_successor_has_opened(shop):
     assert shop.running() == {"db"}
 
 
+@pytest.mark.parametrize("failure", ["no image", "no registry", "no command"])
+def test_it_returns_to_its_data_if_the_successor_cannot_even_start(shop, failure):
+    shop.release(db=good(volumes=["data:/data"]))
+    shop.hosts[0].engine.images.registry.is_away = failure == "no registry"
+    database = good("missing:1" if failure == "no image" else "db:2", volumes=["data:/data"])
+    verdict = shop.release(database=crashing(database, 0) if failure == "no command" else database)
+    assert verdict["leaving"] == {"shop_db": "runs again, until a release without it has worked"}
+    shop.wait(20)
+    assert (verdict["state"], shop.running()) == ("failed", {"db"})
+
+
 def test_a_volume_that_it_has_always_shared_is_no_obstacle(shop):
     shop.release(web=site(), jobs=good(volumes=["data:/data"]), redis=good(volumes=["data:/data"]))
     shop.release(web=crashing(site()), jobs=good(volumes=["data:/data"]))
