@@ -172,12 +172,8 @@ def _plan_found(timeline: Timeline, target: Target) -> Rollback:
     has_undone_itself = newest.rollback_kind == "on-failure" and newest in passed
     if has_undone_itself or timeline.is_undone_automatically():
         return rollback._replace(follows_fallback=True)
-    kept = _find_kept_since(timeline, passed[0])
+    kept = find_kept_change(timeline, timeline.versions_in(passed[0]), passed[0].number)
     return rollback._replace(doubts=(kept,) if kept else ())
-
-
-def _find_kept_since(timeline: Timeline, release: Release) -> KeptChange | None:
-    return find_kept_change(timeline, timeline.versions_in(release), release.number)
 
 
 def _find_target(timeline: Timeline) -> Target | None:
@@ -324,8 +320,12 @@ def _continue_rollback(timeline: Timeline, rollback: Release) -> Rollback:
 
 def _explain_no_target(timeline: Timeline) -> str:
     stack, candidates = timeline.stack, _list_candidates(timeline)
-    if candidates and (kept := _find_kept_since(timeline, candidates[0])):
-        return describe_kept_change(kept)
+    if candidates:
+        working = {
+            name: version for name, version in timeline.versions_in(candidates[0]).items() if may_return(version)
+        }
+        if kept := find_kept_change(timeline, working, candidates[0].number):
+            return describe_kept_change(kept)
     if len(timeline.releases) == 1:
         why = f"stack {stack} has no previous deployment"
     elif any(0 in release.services.values() for release in timeline.releases):
