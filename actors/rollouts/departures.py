@@ -85,7 +85,7 @@ def with_departures(view: RolloutView, services: Services, max_monitor_s: float 
     leaving = {departure["name"]: _describe_departure(departure) for departure in departures}
     if view["state"] == "failed":
         removed = [name for facts in services.values() if facts for name in facts.get("removed", ())]
-        leaving |= dict.fromkeys(removed, "was removed")
+        leaving |= dict.fromkeys(removed, "was removed, and only returns with a rollback")
         if any(map(_is_returning, departures)):
             view["is_final"] = False
     due = [departure["name"] for departure in departures if departure["is_due"]]

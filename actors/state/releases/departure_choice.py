@@ -35,6 +35,7 @@ from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.known_stacks import recall_stack
 from ..tables.services import Service
+from ..tasks.notices import notice_of
 from ..values.departures import Departure, Leaver, Obstacle
 from ..values.task_states import TaskState
 from .departures import list_heirs
@@ -43,6 +44,8 @@ from .reading import Timeline, read_stack
 
 MAX_RETRY_MS = 10_000
 """After this time, a successor whose replicas have all ended has failed, however few attempts it has had."""
+MIN_PULL_PAUSE_MS = 2_000
+"""A successor that has to wait this long for its image can be stopped before it starts."""
 
 Judgement = Literal["failed", "pending", "monitoring", "worked"]
 """How far the releases have come for which a service waits. monitoring: only time has yet to pass."""
@@ -155,7 +158,7 @@ def choose_next_step(tables: ClusterTables, service: Service, now_ms: int) -> De
     if not departure.opened_by and (opener := _find_opener(tables, departure)):
         return replace(departure, opened_by=opener)
     if judgement == "failed" and may_return(tables, service):
-        return _plan_return(tables, service, departure)
+        return _plan_return(tables, service, departure, now_ms)
     return departure
 
 
@@ -208,8 +211,20 @@ def _has_failed_to_start(tables: ClusterTables, member: Service, departure: Depa
     failures = _list_failures(member, departure.since_ms)
     if not failures or tables.replicas_of(member).running():
         return False
+    if pause_ms := _find_pull_pause_ms(tables, member, now_ms):
+        return now_ms + pause_ms - departure.since_ms >= MAX_RETRY_MS
     is_waiting = member.held > member.done
     return is_waiting and (len(failures) >= CRASHES * member.replicas or now_ms - departure.since_ms >= MAX_RETRY_MS)
+
+
+def _find_pull_pause_ms(tables: ClusterTables, member: Service, now_ms: int) -> float:
+    """Return the time until a host tries a refused image again, if all replicas wait for that. Otherwise, return 0.
+    Such replicas have a node, but no container."""
+    replicas = tables.replicas_of(member)
+    if len(replicas.in_state(TaskState.PREPARING)) < len(replicas):
+        return 0
+    noticed = notice_of(member, tables, now_ms)
+    return 0 if noticed is None or noticed.retry_s is None else noticed.retry_s * 1_000
 
 
 def _list_failures(member: Service, since_ms: int) -> list[exit_history.Past]:
@@ -270,11 +285,12 @@ def _list_remaining(tables: ClusterTables, service: Service, departure: Departur
     return remaining
 
 
-def _plan_return(tables: ClusterTables, service: Service, departure: Departure) -> Departure:
+def _plan_return(tables: ClusterTables, service: Service, departure: Departure, now_ms: int) -> Departure:
     displaced = {}
     for obstacle in _list_remaining(tables, service, departure):
         successor = tables.services.known(obstacle.successor)
-        if successor.placed and (obstacle.resource == "data" or successor.spec.is_job):
+        may_start = successor.placed and _find_pull_pause_ms(tables, successor, now_ms) < MIN_PULL_PAUSE_MS
+        if may_start and (obstacle.resource == "data" or successor.spec.is_job):
             return departure  # Its replica may be opening the data right now, or be a migration.
         if successor.replicas > successor.completed:
             displaced[successor.name] = _describe_failure(successor, departure)

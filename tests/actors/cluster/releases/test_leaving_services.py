@@ -176,7 +176,9 @@ def test_workers_and_cron_jobs_are_removed_at_once(shop):
     shop.release(web=site(depends_on=["worker"]), worker=good(), report=cron)
     answer = shop.deploy(web=crashing(site()), jobs=good(), nightly=cron)
     assert [*shop.listed()] == ["web", "jobs", "nightly"]
-    assert shop.follow(answer)["leaving"] == {"shop_worker": "was removed", "shop_report": "was removed"}
+    verdict, removed = shop.follow(answer), "was removed, and only returns with a rollback"
+    assert verdict["leaving"] == {"shop_worker": removed, "shop_report": removed}
+    assert verdict["command"] == "raftyard rollback -p shop"
 
 
 @pytest.mark.parametrize(("environment", "stays"), [({"URL": "tcp://queue:5672"}, True), ({}, False)])
