@@ -163,7 +163,7 @@ def test_adding_the_line_a_drain_and_removing_the_line_are_announced_and_raise_n
     assert not shop.list_alarms(8)
     assert [copy["node"] for copy in shop.copies()] == [source]
 
-    assert "differs from what runs" in shop.run("stack rollback shop", 1)
+    assert "this rollback keeps the copies" in shop.run("stack rollback shop", 1)
     shop.write(copies=1)
     assert "The copies of shop_data are deleted" in shop.run("up")
     assert "pool" not in shop.client.ask("GET", "volumes/shop_data")

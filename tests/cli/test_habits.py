@@ -197,7 +197,8 @@ def test_rollback_undoes_the_change_of_a_project_a_stack_or_a_service(project: C
     assert image_of(client, "shop_web") == "nginx:2"
     assert "stack shop rolled back" in run("rollback")
     assert image_of(client, "shop_web") == "nginx:1"
-    assert "shop_web rolled back" in run("rollback --no-wait web")
+    assert "bring back what was rolled back in release 3" in run("rollback --no-wait web", 1)
+    assert "shop_web rolled back" in run("rollback --no-wait web --yes")
     assert image_of(client, "shop_web") == "nginx:2"
     run("service remove web")
     run("rollback --no-wait web")

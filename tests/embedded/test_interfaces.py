@@ -43,7 +43,8 @@ TABLES = {
         (Ask("rollback", "shop_web"), "failed", "db db:1 0; web web:1 1 2"),
         (deploy(web=app("web:2")), "done", "web web:2 0 1"),
         (Ask("rollback_stack", "shop"), "done", "db db:1 0; web web:1 1 2"),
-        (Ask("rollback", "shop_web"), "done", "db db:1 0; web web:2 1 2"),
+        (Ask("rollback", "shop_web"), "failed", "db db:1 0; web web:1 1 2"),  # The user has just rolled web:2 back.
+        (Ask("rollback", "shop_web", {"confirm": True}), "done", "db db:1 0; web web:2 1 2"),
         (deploy(db=DB, web=app("web:3", own=CRASH)), "failed", "db db:1 0; web web:3"),
         (deploy(within_s=0.5, db=DB, web=app("web:4")), "late", "db db:1 0; web web:4"),
     ],

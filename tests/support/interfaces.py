@@ -78,6 +78,10 @@ def describe_services(yard: Yard) -> str:
     return "; ".join(found)
 
 
+def _name_flag(option: str) -> str:
+    return "--yes" if option == "confirm" else f"--{option.replace('_', '-')}"
+
+
 def ask_command_line(yard: Yard, ask: Ask) -> str:
     verb, subject, options, within_s = ask
     wait = ["--wait", "--timeout", str(within_s)]
@@ -98,7 +102,7 @@ def ask_command_line(yard: Yard, ask: Ask) -> str:
             "undeploy": ["stack", "remove", subject, *wait],
             "drain": ["node", "drain", subject, *wait],
             "use_volume": ["volume", "use", subject, options.get("node")],
-        }[verb] + [f"--{name.replace('_', '-')}" for name, value in options.items() if value is True]
+        }[verb] + [_name_flag(name) for name, value in options.items() if value is True]
     result = CliRunner().invoke(main, words, env=options.get("variables"), catch_exceptions=False)
     print(result.output)
     return {0: "done", 1: "failed", 2: "invalid", 4: "not found", 5: "late"}[result.exit_code]
@@ -114,7 +118,7 @@ def ask_rest(yard: Yard, ask: Ask) -> str:
     else:
         method, path, body = {
             "deploy": ("PUT", f"stacks/shop{wait}", {"document": subject, **options}),
-            "rollback": ("POST", f"services/{subject}/rollback{wait}", {}),
+            "rollback": ("POST", f"services/{subject}/rollback{wait}", options),
             "rollback_stack": ("POST", f"stacks/{subject}/rollback{wait}", {}),
             "restart_service": ("POST", f"services/{subject}/restart{wait}", {}),
             "stop_service": ("POST", f"services/{subject}/stop{wait}", {}),

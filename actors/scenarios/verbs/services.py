@@ -266,14 +266,15 @@ class ServiceVerbs(Stage):
         stacks: str | list[str],
         *,
         to_release: int | None = None,
+        undo: int | None = None,
         confirm: bool = False,
         within: str | float | None = None,
     ) -> None:
         """Return stacks to the last release that worked, or undo their removal. With `within`, wait until all
-        replicas run, or raise StepFailed. `to_release` and `confirm` are as for a `Client`."""
+        replicas run, or raise StepFailed. `to_release`, `undo` and `confirm` are as for a `Client`."""
 
         def request(name: str) -> RollBackStack:
-            return RollBackStack(stack=name, to_release=to_release, confirm=confirm)
+            return RollBackStack(stack=name, to_release=to_release, undo=undo, confirm=confirm)
 
         self._roll_out("rollback_stack", stacks, request, within)
 

@@ -4,7 +4,8 @@ A service that is down because of an earlier release is repaired first (`repairs
 A rollback is a release, too. Until it has succeeded, another one continues it. After that, the same rule undoes it.
 
 The user has to confirm a rollback that may not be what they mean: one that passes a release which has been undone
-already or cannot be undone, or one that brings back what they have rolled back (`doubts.py`).
+already or cannot be undone, or one that brings back what they have rolled back (`doubts.py`). A user who selects the
+version of one service leaves no such doubt.
 
 The leader calls `choose_rollback` when somebody asks, through whatever interface. The log only gets the result, so this
 file and `plans.py` can change without new log rules.
@@ -89,9 +90,7 @@ def _choose_target(tables: ClusterTables, request: RollbackRequest) -> Rollback:
         raise Refused("invalid", "a rollback has one target; name either a release or a version")
     timeline = read_service(tables, service)
     if request.to_version is not None:
-        rollback = plan_numbered_spec(timeline, service, request.to_version)
-        version = timeline.find_version(service, request.to_version)
-        return _with_rejections(timeline, rollback, {service.name: version} if version else {}, "selected")
+        return plan_numbered_spec(timeline, service, request.to_version)
     return _choose_for_service(timeline, service, request.to_release)
 
 
@@ -354,7 +353,7 @@ def _choose_for_service(timeline: Timeline, service: Service, number: int | None
         version = timeline.versions_in(_require_release(timeline, number)).get(name)
         if version is None:
             raise Refused("invalid", f"release {number} does not have {name}; choose another one")
-        return _with_rejections(timeline, plan_service(timeline, service, version), {name: version}, "selected")
+        return plan_service(timeline, service, version)
     kept = None
     for version in reversed(timeline.versions.get(name, ())):
         if not may_return(version):
