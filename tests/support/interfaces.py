@@ -174,7 +174,7 @@ def ask_scenario(yard: Yard, ask: Ask) -> str:
         FILE.write_text(subject)
         subject = {"path": str(FILE), "name": "shop", **options}
     elif options:
-        subject = {"of" if verb == "drain" else "volume": subject, **options}
+        subject = {"volume" if verb == "use_volume" else "of": subject, **options}
     try:
         play(yard, {verb: subject, **within})
     except WrongScenario as error:
