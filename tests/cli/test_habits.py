@@ -207,7 +207,7 @@ def test_rollback_undoes_the_change_of_a_project_a_stack_or_a_service(project: C
     assert "wbe" in run("rollback wbe", 4)
     monkeypatch.chdir("/")
     run("stack remove shop")
-    assert "db, web: restored" in run("rollback --no-wait shop")
+    assert "db, web: restored" in run("rollback --no-wait shop --yes")
 
 
 def test_options_before_a_command_select_the_project(client: Client, monkeypatch, capfd) -> None:
