@@ -16,7 +16,7 @@ from pathlib import Path
 from ..storage.durable_files import make_folder
 
 START_S = 60.0
-"""For a very slow machine. A daemon that fails is noticed at once."""
+"""How long a daemon may take to start. This allows for a very slow machine; a daemon that fails is noticed at once."""
 _LARGEST_LOG = 1 << 20
 
 
@@ -28,7 +28,7 @@ class DaemonFolder:
         self.log = path / "log"
 
     def create(self) -> None:
-        """Raises OSError."""
+        """Create the folder, accessible only to its owner. Raises OSError."""
         make_folder(self.path, 0o700)
 
     def connect(self, name: str) -> socket.socket:
@@ -44,7 +44,7 @@ class DaemonFolder:
         return connection
 
     def open_log(self) -> int:
-        """A descriptor that appends to the log, which starts over once it is large. Raises OSError."""
+        """Open the log for appending, and return its descriptor. A large log starts over. Raises OSError."""
         with suppress(OSError):
             if self.log.stat().st_size > _LARGEST_LOG:
                 self.log.unlink()
@@ -59,8 +59,8 @@ def spawn(
     stdout: int | None = None,
     pass_fds: Sequence[int] = (),
 ) -> subprocess.Popen[bytes]:
-    """Start a daemon in a session of its own. With a folder, it runs there, and writes to its log what does not go to
-    `stdout`. Raises OSError."""
+    """Start a daemon in a session of its own. If it has a folder, it runs there, and any output that does not go to
+    `stdout` goes to its log. Raises OSError."""
     with ExitStack() as stack:
         log = None
         if folder is not None:
@@ -79,7 +79,8 @@ def spawn(
 
 
 def wait_until_ready(process: subprocess.Popen[bytes], is_ready: Callable[[], bool]) -> bool:
-    """False if the daemon has ended instead. One that takes too long is killed, which raises TimeoutError."""
+    """Wait until a daemon is ready, and return False if it ends first. If it takes too long, kill it and raise
+    TimeoutError."""
     deadline_s = time.monotonic() + START_S
     while not is_ready():
         if process.poll() is not None:
@@ -99,7 +100,8 @@ def detach(process: subprocess.Popen[bytes]) -> None:
 
 @contextmanager
 def _short_path(folder: Path) -> Iterator[str]:
-    """The path of a Unix socket is limited to about 100 bytes. Linux has a shorter path for an open folder."""
+    """Provide a short path to a folder, because the path of a Unix socket is limited to about 100 bytes. Linux has such
+    a path for every open folder."""
     if len(os.fsencode(folder)) < 90 or not os.path.isdir("/proc/self/fd"):
         yield str(folder)
         return

@@ -1,4 +1,4 @@
-"""Reports the faults of a daemon as those of a part of this host."""
+"""Reports a daemon's faults as conditions of this host."""
 
 from __future__ import annotations
 

@@ -15,15 +15,17 @@ from ...storage.durable_files import replace_file
 
 _HOUR_S, _DAY_S = 3_600.0, 86_400.0
 _PAUSES_S = ((1, 60.0), (2, 300.0), (3, 900.0), (4, 1_800.0), (50, _HOUR_S), (100, 6 * _HOUR_S))
-"""The pause after up to that many failures in a row. After more, it is a day."""
+"""Pairs of a number of consecutive failures and the pause that applies up to that number. Beyond the last pair, the
+pause is a day."""
 _PER_HOUR = 5
 _MAX_FAILURES_ON_REQUEST = 500
-"""After so many failures in a row, deployments no longer end the pause, or a busy CI would reach the limit."""
+"""After this many failures in a row, deployments no longer end the pause. Otherwise, a busy CI would reach the
+limit."""
 _ORDERS_S, _MOST_ORDERS = 3 * _HOUR_S, 300
 _MOST_RETRIES = _MOST_ORDERS // 2
-"""Domains that keep failing leave the other orders to new domains and renewals."""
+"""Domains that keep failing may only use half of the orders. The rest is reserved for new domains and renewals."""
 _LONGEST_WAIT_S = 7 * _DAY_S
-"""No limit of the authority lasts longer."""
+"""None of the authority's rate limits lasts longer than this."""
 _FORGOTTEN_S = 30 * _DAY_S
 
 
@@ -32,11 +34,11 @@ class Failures(msgspec.Struct, frozen=True, kw_only=True):
 
     count: int = 0
     latest_s: tuple[float, ...] = ()
-    """When the last five have ended."""
+    """When the last five attempts ended."""
     reason: str = ""
-    """Why the last one has failed, and what to do. Empty during the first."""
+    """Why the last attempt failed, and what to do. Empty during the first attempt."""
     refused_until_s: float = 0.0
-    """The authority has asked to wait until then."""
+    """The time until which the authority has asked us to wait."""
 
 
 class _Stored(msgspec.Struct, kw_only=True):
@@ -46,7 +48,8 @@ class _Stored(msgspec.Struct, kw_only=True):
 
 
 class Attempts:
-    """The attempts at one authority, in a file. Those at another one do not count. Changes raise OSError."""
+    """The attempts at one authority, stored in a file. Attempts at other authorities do not count. Methods that change
+    the file raise OSError."""
 
     def __init__(self, file: Path, authority: str) -> None:
         self._file = file
@@ -64,7 +67,8 @@ class Attempts:
         return self._stored.domains.get(domain, Failures())
 
     def next_of(self, domains: Collection[str], now_s: float) -> str | None:
-        """Which of the domains that need a certificate to try now: the one that has failed least."""
+        """Select the domain to try now, among the domains that need a certificate. The one with the fewest failures
+        comes first."""
         self._tried.intersection_update(domains)
         self.requested.intersection_update(domains)
         ready = [domain for domain in domains if self._is_due(domain, now_s)]
@@ -77,7 +81,7 @@ class Attempts:
         return self._is_due(domain, now_s) and orders < (_MOST_RETRIES if self.failures(domain).count else _MOST_ORDERS)
 
     def begin(self, domain: str, now_s: float) -> None:
-        """An attempt counts as failed until it has succeeded, because this program may end before it does."""
+        """Record the start of an attempt. It counts as failed until it succeeds, because this program may end first."""
         before = self.failures(domain)
         latest_s = (*before.latest_s, now_s)[-_PER_HOUR:]
         self._tried.add(domain)

@@ -25,12 +25,12 @@ from ...state.values.certificates import CertificateRecord, Source
 _AUTHORITY_DAYS = 3650
 _DAYS = 90
 _EARLIER = timedelta(hours=1)
-"""Clocks of clients may be slow."""
+"""How far certificates are backdated, because the clocks of clients may be slow."""
 _NAME = re.compile(r"(\*\.)?\w[\w.-]{0,252}", re.ASCII)
 
 
 def record_of(pem: str, source: Source) -> CertificateRecord:
-    """Raises ValueError if this is no certificate."""
+    """Describe a certificate for the log. Raises ValueError if the text is not a certificate."""
     certificate = x509.load_pem_x509_certificate(pem.encode())
     names = names_in(certificate)
     begin_s, end_s = (time.timestamp() for time in (certificate.not_valid_before_utc, certificate.not_valid_after_utc))
@@ -46,7 +46,7 @@ def record_of(pem: str, source: Source) -> CertificateRecord:
 
 
 def names_in(certificate: x509.Certificate) -> tuple[str, ...]:
-    """Its domains. A certificate can contain any text in their place."""
+    """List the domains of a certificate. Its names can be any text, so not every name is a domain."""
     try:
         found = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
@@ -56,7 +56,7 @@ def names_in(certificate: x509.Certificate) -> tuple[str, ...]:
 
 
 def new_authority(now_s: float) -> str:
-    """An authority with a new key. `now_s` is the time since 1970."""
+    """Create an authority with a new key. `now_s` is the time since 1970."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "Raftyard local authority")])
     certificate = (
@@ -70,7 +70,7 @@ def new_authority(now_s: float) -> str:
 
 
 def issue(authority: str, domain: str, now_s: float) -> str:
-    """A certificate of the authority for a domain, with a new key."""
+    """Issue a certificate for a domain, with a new key."""
     issuer, issuer_key = x509.load_pem_x509_certificate(authority.encode()), _key_in(authority)
     key = ec.generate_private_key(ec.SECP256R1())
     # A common name has at most 64 characters. Clients only read the other one.

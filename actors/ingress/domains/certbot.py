@@ -23,9 +23,10 @@ from .issuer import LocalIssuer, Obtained, due
 _SPREAD_S = 2.0
 """How long it may take until the web servers of all hosts forward the proof, after the first of them has started."""
 _LONGEST_RUN_S = 300.0
-"""Other domains wait meanwhile."""
+"""The time limit of one run of certbot. Other domains have to wait while it runs."""
 _FROM = "Authority: "
-"""Begins a line before the first block of a certificate, where PEM allows any text."""
+"""The prefix of the line that names the issuing authority. It comes before the first block of a certificate, where PEM
+allows any text."""
 _WILDCARD = (
     "the authority only issues a wildcard certificate after a DNS challenge; "
     "obtain one yourself, and supply it with `raftyard certificate add`"
@@ -59,11 +60,11 @@ class Certbot:
         """Where certbot answers the authority, on loopback."""
 
     def obtain(self, domains: Collection[str], known: Sequence[CertificateRecord], now_s: float) -> Obtained:
-        """One domain after the other. Those that are still missing are among the problems."""
+        """Obtain certificates for one domain at a time. Domains that still lack one are reported as problems."""
         now_ms, public = int(now_s * 1000), [name for name in domains if not is_private(name)]
         untrusted = [name for name in public if lacks_trust(name, known, now_ms)]
         found, problems, _ = self._local.obtain([*filter(is_private, domains), *untrusted], known, now_s)
-        foreign = {one.digest for one in known if one.source == "acme" and self._is_foreign(one)}
+        foreign = {record.digest for record in known if record.source == "acme" and self._is_foreign(record)}
         missing = due(public, known, "acme", now_s, foreign)
         problems = problems | {name: _WILDCARD for name in missing if name.startswith("*.")}
         missing = {name: before for name, before in missing.items() if name not in problems}
@@ -101,13 +102,13 @@ class Certbot:
         return domain in self._attempts.requested and self._attempts.allows(domain, now_s)
 
     def close(self) -> None:
-        """This program is ending, and nobody would read the result."""
+        """Stop the current run, because this program is ending and nobody would read the result."""
         if self._running is not None:
             self._running.end()
             self._running = None
 
     def _is_foreign(self, certificate: CertificateRecord) -> bool:
-        """Whether another authority has issued it. Earlier versions did not record that."""
+        """Check whether another authority issued a certificate. Earlier versions did not record the issuer."""
         return not certificate.pem.startswith(self._mark) if certificate.pem.startswith(_FROM) else self._has_changed
 
     def _start(self, program: str, domain: str, now_s: float) -> None:
@@ -128,7 +129,7 @@ class Certbot:
             self._attempts.fail(domain, now_s, f"certbot cannot be started ({error.strerror}); check {program}")
 
     def _finish(self, now_s: float) -> CertificateRecord | None:
-        """The new certificate, if a run has just obtained one."""
+        """Return the new certificate, if a run has just obtained one."""
         run = self._running
         if run is None or not (run.has_ended() or now_s - self._started_s > _LONGEST_RUN_S):
             return None

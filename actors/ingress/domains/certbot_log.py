@@ -21,21 +21,21 @@ _RETRY_AFTER = re.compile(r"^retry-after: (.{1,40})$", re.IGNORECASE | re.MULTIL
 
 
 class Refusal(NamedTuple):
-    """`retry_at_s`: the time before which the authority will refuse again, or 0."""
+    """An error response of the authority. It will refuse again until `retry_at_s`, which is 0 if it named no time."""
 
     detail: str
     retry_at_s: float
 
 
 class _Problem(msgspec.Struct):
-    """See RFC 8555, section 6.7."""
+    """An ACME problem document, see RFC 8555, section 6.7."""
 
     type: str
     detail: str = ""
 
 
 def read_refusal(log: Path) -> Refusal | None:
-    """Return None unless the last response in a log is an error of the authority."""
+    """Return the last response in a log if it is an error of the authority, and otherwise None."""
     try:
         text, written_s = log.read_bytes()[-_MAX_BYTES:].decode(errors="replace"), log.stat().st_mtime
     except OSError:
@@ -52,7 +52,7 @@ def read_refusal(log: Path) -> Refusal | None:
 
 
 def _read_retry_time(headers: str, now_s: float) -> float:
-    """The header has a number of seconds, or a date."""
+    """Read the header `Retry-After`, which contains a number of seconds or a date."""
     if header := _RETRY_AFTER.search(headers):
         with suppress(ValueError, OverflowError):
             value = header[1].strip()

@@ -71,7 +71,7 @@ _CLOUDFLARE_ADVICE = {
     "certificate has arrived",
     "530": "Cloudflare's proxy cannot find this cluster: check the DNS record or the tunnel",
 }
-"""By the HTTP status that the authority has received. Only Cloudflare uses these."""
+"""Advice for each HTTP status that the authority may have received. Only Cloudflare uses these statuses."""
 _STATUS = re.compile(r" (\d{3})$")
 _REDIRECT_LOOP = re.compile("too many redirects|redirect loop", re.IGNORECASE)
 _LOOP_ADVICE = "a proxy or CDN redirects in a circle: let it pass /.well-known/acme-challenge/ on to this cluster"
@@ -110,7 +110,8 @@ class CertbotRun:
         return self._process.poll() is not None
 
     def result(self) -> str:
-        """The certificate with its chain and key, of which no copy remains. Ends the process. Raises NotObtained."""
+        """End the process, and return the certificate with its chain and key. No copy remains on disk. Raises
+        NotObtained."""
         # Only imported when needed, because it takes 16 MiB.
         from .supplied import WrongCertificate, servable
 
@@ -142,7 +143,7 @@ class CertbotRun:
 
 
 def has_used_another(folder: Path, authority: str) -> bool:
-    """Whether certbot has an account with another authority than this one."""
+    """Check whether certbot has an account with any other authority."""
     accounts, url = folder / "config" / "accounts", urlsplit(authority)
     own = accounts / f"{url.netloc}{url.path}"
     return any(file.parent.parent != own for file in accounts.rglob("regr.json"))

@@ -52,7 +52,7 @@ _KEEPER_NAME = "raftyard-domains"
 _AT_ONCE = 8_000
 """The number of bytes that HAProxy accepts in one command, which is less than 16 KiB."""
 _PLACES = ("/usr/sbin", "/usr/local/sbin")
-"""Where users other than root may have programs that are not in their PATH."""
+"""Folders to search for the program, because they are often missing from the PATH of users other than root."""
 _KEEPER = f"""
 control=$1 owner=$2
 shift 2
@@ -68,8 +68,9 @@ code=$?
 kill -KILL "$watch"
 exit "$code"
 """
-"""Ends HAProxy once its socket is gone, and without a data directory, once this program (`owner`) is. While it starts,
-there is `next.cfg` instead. By SIGKILL, because a process that was started while this program stops ignores SIGTERM."""
+"""A script that ends HAProxy once its socket is gone or, without a data directory, once this program (`owner`) has
+ended. While HAProxy starts, `next.cfg` stands in for the socket. The script uses SIGKILL, because a process that was
+started while this program was stopping ignores SIGTERM."""
 
 
 class HAProxy:
@@ -142,7 +143,7 @@ class HAProxy:
         pid = self.pid()
         end_process(pid)
         self._map = None
-        # Those that have been replaced end when their sockets are gone.
+        # Processes that have been replaced end when their sockets are gone.
         for file in (*self._folder.glob("control-*"), *self._folder.glob("*.pem")):
             file.unlink(missing_ok=True)
         for name in (_CONFIG, _NEXT, ROUTES, READINESS, CERTIFICATES, _AUTHORITY):
@@ -164,15 +165,16 @@ class HAProxy:
     # -- changes while it runs
 
     def _close_strict(self, routes: tuple[Route, ...]) -> None:
-        """A process that is replaced still answers its connections, and all others if the next one does not start. It
-        has no backend for a new guard, and then serves nobody there."""
-        if any(one.is_strict for one in routes) and self.pid():
-            before = {(one.domain, one.path): one for one in self.served()}
-            closed = [one if one.is_strict else before.get((one.domain, one.path), one) for one in routes]
+        """Close the strict routes in the running process, which has no backend for a new guard and therefore serves
+        nobody there. This is needed because a replaced process still answers its open connections, and also new ones if
+        its successor fails to start."""
+        if any(route.is_strict for route in routes) and self.pid():
+            before = {(route.domain, route.path): route for route in self.served()}
+            closed = [route if route.is_strict else before.get((route.domain, route.path), route) for route in routes]
             self._change_routes(map_of(closed))
 
     def _change_routes(self, text: str) -> None:
-        """All at once, so that no request finds only a part of them."""
+        """Replace all routes atomically, so that no request sees only a part of them."""
         if text != self._map:
             version = self._ask(f"prepare map {ROUTES}").rpartition(" ")[2]
             for part in _parts(text):
@@ -182,7 +184,8 @@ class HAProxy:
         self._write(ROUTES, text)
 
     def _change_certificates(self, certificates: Mapping[str, str]) -> dict[str, str]:
-        """New connections get new certificates, and open ones continue. Returns why it has refused some."""
+        """Change the certificates for new connections, without closing open ones. Returns the reason for each
+        certificate that HAProxy refuses."""
         listed = {line.partition(" ")[0]: line for line in self._read(CERTIFICATES).splitlines()}
         refused = {}
         for domain, pem in certificates.items():
@@ -205,7 +208,8 @@ class HAProxy:
         return refused
 
     def _load(self, domain: str, pem: str, *, is_new: bool) -> str:
-        """Returns why HAProxy refuses the certificate, if it does. The domain then keeps its previous one."""
+        """Load a certificate, and return the reason if HAProxy refuses it. The domain then keeps its previous
+        certificate."""
         file = _file_of(domain)
         steps = [(f"set ssl cert {file} <<\n{pem}", "Transaction"), (f"commit ssl cert {file}", "Success")]
         if is_new:
@@ -251,7 +255,7 @@ class HAProxy:
         return ""
 
     def _start_with(self, config: str, certificates: Mapping[str, str]) -> dict[str, str]:
-        """Start it without the certificates that keep it from starting. Returns why it has refused these."""
+        """Start HAProxy, leaving out any certificates that keep it from starting. Returns why it refused them."""
         for domain, pem in certificates.items():
             self._write(_file_of(domain), pem)
         before, refused = self._read(CERTIFICATES), dict[str, str]()
@@ -277,7 +281,7 @@ class HAProxy:
         return refused
 
     def _start(self, config: str) -> None:
-        """Start it. A running one hands over its ports and finishes its connections."""
+        """Start HAProxy. If a process already runs, it hands over its ports and finishes its connections."""
         program = shutil.which("haproxy", path=os.pathsep.join((os.environ.get("PATH", ""), *_PLACES)))
         if program is None:
             raise WebServerAway("HAProxy is not installed; apt-get install haproxy", lacks="haproxy")
@@ -335,8 +339,8 @@ class HAProxy:
             end_process(pid)
 
     def pid(self, control: str = "") -> int:
-        """The ID of the process, or 0 if there is none. One that cannot open its ports accepts connections before it
-        ends, so only an answer counts. One that hangs is ended."""
+        """Return the ID of the process, or 0 if there is none. Only an answer counts, because a process that cannot
+        open its ports still accepts connections before it ends. A process that hangs is ended."""
         try:
             info = self._ask("show info", control)
         except WebServerAway:
@@ -344,7 +348,7 @@ class HAProxy:
         return int(info.partition("\nPid: ")[2].partition("\n")[0] or 0)
 
     def _tell(self, command: str) -> None:
-        """Raises WebServerAway if there is an answer, which is an error."""
+        """Send a command that has no output. Any answer is an error, and raises WebServerAway."""
         if answer := self._ask(command):
             raise WebServerAway(f"HAProxy refuses `{command.splitlines()[0]}`: {_shortened(answer)}")
 
@@ -378,12 +382,14 @@ class HAProxy:
 
 
 def _file_of(domain: str) -> str:
-    """A domain can be longer than the name of a file."""
+    """Return the name of a domain's certificate file. It is shortened, because a domain can exceed the limit for file
+    names."""
     return f"{domain[:100].replace('*', '_')}-{sha256(domain.encode()).hexdigest()[:12]}.pem"
 
 
 def _line_of(domain: str) -> str:
-    """Without the domain, HAProxy would use the certificate for all of its names, although some may have others."""
+    """Return a domain's line in the list of certificates. It names the domain, or HAProxy would use the certificate for
+    all of its names, even if some have their own."""
     return f"{_file_of(domain)} {domain}"
 
 
@@ -392,13 +398,13 @@ def _alerts(log: str) -> list[str]:
 
 
 def _refusal(message: str, file: str) -> str:
-    """The part of a message that says what is wrong with the certificate in a file."""
+    """Extract the part of a message that says what is wrong with the certificate in a file."""
     lines = [line for line in message.splitlines() if "unable" in line.lower()] or [message]
     return _shortened(lines[0].rpartition(" : ")[2].replace(f" '{file}'", "")).rstrip(".")
 
 
 def _parts(text: str) -> list[str]:
-    """The lines in parts that HAProxy accepts."""
+    """Split a text between its lines, into parts that are small enough for HAProxy."""
     parts = [""]
     for line in text.splitlines(keepends=True):
         if len(parts[-1]) + len(line) > _AT_ONCE:

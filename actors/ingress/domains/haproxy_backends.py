@@ -1,5 +1,5 @@
 """The parts of HAProxy's configuration that forward requests: one backend for all plain routes, and one for each route
-with settings, which the others therefore do not pay for.
+with settings, so that these settings do not slow down other routes.
 
 Names, paths, addresses and hashes were validated when their spec was read. Other text of users is written in hex.
 """
@@ -28,7 +28,7 @@ from .web_server import Route
 AS_WILDCARD = "regsub(^[a-z0-9_-]+[.],*.)"
 """Converts a domain to the wildcard that stands for it."""
 MOST_ATTEMPTS = 20
-"""Of passwords from one address within ten seconds. Each takes milliseconds, or more."""
+"""How many passwords one address may try within ten seconds. Checking one takes milliseconds or more."""
 _APR1 = "$apr1$"
 _TABLES = """\
 backend logins
@@ -38,9 +38,11 @@ backend attempts
 
 
 def backends_of(routes: Sequence[Route], visitor: str) -> str:
-    """`visitor` is the expression for the address of the visitor."""
+    """Return the backends for these routes. `visitor` is the expression for the visitor's address."""
     own = [route for route in routes if not is_plain(route)]
-    divided = [one.domain for one in own if one.path or (one.settings is not None and one.settings.match == "exact")]
+    divided = [
+        route.domain for route in own if route.path or (route.settings is not None and route.settings.match == "exact")
+    ]
     with_paths = {*divided, *map(wildcard_of, divided)}
     lines = [*_twins(PLAIN, [*_forwarding(1)], Way(), has_relay=False)]
     lines += _twins(PLAIN_RELAYED, [*_forwarding(1)], Way(), has_relay=True)
@@ -54,18 +56,18 @@ def backends_of(routes: Sequence[Route], visitor: str) -> str:
 
 
 def answer(status: int, text: str) -> str:
-    """A rule, without its condition, with which HAProxy answers by itself."""
+    """Return a rule that makes HAProxy answer by itself. The caller adds the condition."""
     return f'http-request return status {status} content-type text/plain string "{text}\\n"'
 
 
 def _way_of(route: Route) -> Way | None:
-    """None for a redirect."""
+    """Return how the replicas of a route are reached, or None for a redirect."""
     settings = route.settings or Domain(name=route.domain)
     return None if settings.redirect else Way(settings.protocol, settings.sticky)
 
 
 def _twins(name: str, rules: Sequence[str], way: Way | None, *, has_relay: bool) -> Iterator[str]:
-    """A backend, and its twin for unsafe methods."""
+    """Yield the lines of a backend, and of its twin for unsafe methods."""
     for is_fresh in (False, True):
         yield f"backend {name}{FRESH if is_fresh else ''}"
         yield from rules
@@ -93,7 +95,7 @@ def _rules(route: Route, visitor: str, *, has_paths: bool) -> Iterator[str]:
 
 
 def _forwarding(field: int) -> Iterator[str]:
-    """Forward to the address in this field of the map, and the next one."""
+    """Yield the rules that forward to the host in this field of the map, and to the port in the next field."""
     host, port = f"var(txn.to),field({field},|)", f"var(txn.to),field({field + 1},|)"
     yield f"  {answer(503, 'No replica is running.')} if {{ {port} -m str 0 }}"
     yield f"  http-request set-dst {host}"
@@ -113,8 +115,9 @@ def _redirect(settings: Domain) -> Iterator[str]:
 
 
 def _strictness(route: Route, *, has_paths: bool) -> Iterator[str]:
-    """Refuse requests that a replica might take for those of another route. Programs differ in what they decode, skip
-    or ignore, so a path is spelled as the most lenient of them would, and must still lead here."""
+    """Refuse requests that a replica might mistake for requests to another route. Programs differ in what they decode,
+    skip or ignore, so the path is normalized as the most lenient program would do it, and must then still match this
+    route."""
     yield "  acl is_odd req.fhdr(host) -m reg -i '[^a-z0-9_.:-]|:.*[^0-9]'"
     refuse = f"  {answer(400, 'This spelling of the address is not accepted.')}"
     if has_paths:
@@ -142,7 +145,8 @@ def _replaced(pattern: str, text: str) -> str:
 
 
 def _password(settings: Domain, visitor: str) -> Iterator[str]:
-    """A login that was accepted is remembered, so that its hash is not computed for each request."""
+    """Yield the rules that ask for a password. Accepted logins are remembered, so that the hash is not computed for
+    each request."""
     users = _user_list(settings)
     ask = f"  http-request auth realm {settings.name}"
     yield f"  http-request set-var(txn.login) req.fhdr(authorization,1),sha2,hex,concat({users}),sha2"
@@ -166,7 +170,7 @@ def _user_list(settings: Domain) -> str:
 
 
 def _user_lists(settings: Sequence[Domain]) -> Iterator[str]:
-    lists = {_user_list(one): one.password for one in settings if one.password}
+    lists = {_user_list(domain): domain.password for domain in settings if domain.password}
     if lists:
         yield _TABLES
     for name, logins in lists.items():
@@ -176,13 +180,14 @@ def _user_lists(settings: Sequence[Domain]) -> Iterator[str]:
 
 
 def scripts_of(routes: Sequence[Route]) -> str:
-    """Lines for the global section."""
-    if not any(_APR1 in login for one in routes if one.settings is not None for login in one.settings.password):
+    """Return the lines of the global section that load the Lua scripts which these routes need."""
+    if not any(_APR1 in login for route in routes if route.settings is not None for login in route.settings.password):
         return ""
     path = "".join(f"\\x{byte:02x}" for byte in bytes(Path(__file__).with_name("apr1.lua")))
     return "\n".join(_with_lua(f"  lua-load {path}")) + "\n"
 
 
 def _with_lua(line: str) -> tuple[str, ...]:
-    """An HAProxy without Lua still starts, and accepts no such password."""
+    """Make a line conditional on Lua. An HAProxy without Lua then still starts, but accepts no password that needs
+    it."""
     return ".if feature(LUA)", line, ".endif"

@@ -17,8 +17,8 @@ from .web_server import Route
 
 CERTIFICATES = "certificates"
 PROOF, PROOF_ELSEWHERE = "_acme", "_issuer"
-"""In place of a domain: where an ACME authority gets its proof on this host, or on the host that obtains certificates.
-Hosts that disagree about the latter do not forward in circles."""
+"""Used in place of a domain, for the routes of ACME proofs: to this host, and to the host that obtains certificates.
+With two names, hosts that disagree about who obtains certificates cannot forward in circles."""
 MOST_PROXIES = 4
 """How many trusted proxies in a row a request can pass."""
 MAX_OLD_HOURS = 24
@@ -38,8 +38,8 @@ class WebAddresses(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool) -> str:
-    """The text of the configuration file. The control socket has another name in each version of it, so that a new
-    process can take over from an old one."""
+    """Return the text of the configuration file. The control socket has another name in each version of it, so that a
+    new process can take over from an old one."""
     if addresses.trusted_proxies:
         rules = [*_find_visitor(addresses), *_look_up(routes), *_behind_proxies(addresses)]
     else:
@@ -62,13 +62,14 @@ def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool
 
 
 def _bind(host: str, port: int) -> str:
-    """On Linux, `::` includes all IPv4 addresses by default, and would collide with 0.0.0.0. The sockets of all other
-    IPv6 addresses are `v6only` anyway, and a new process only takes them over if its configuration says so."""
+    """Return the line that listens on an address. On Linux, `::` includes all IPv4 addresses by default, and would
+    collide with 0.0.0.0. The sockets of all other IPv6 addresses are `v6only` anyway, and a new process only takes them
+    over if its configuration says so."""
     return f"  bind [{host}]:{port} v6only" if ":" in host else f"  bind {host}:{port}"
 
 
 def control_of(config: str) -> str:
-    """The name of the control socket in a configuration. Empty if there is none."""
+    """Return the name of the control socket in a configuration, or an empty string if there is none."""
     return config.partition(" unix@")[2].partition(" ")[0]
 
 
@@ -95,7 +96,7 @@ def _look_up(routes: Sequence[Route]) -> Iterator[str]:
 
 
 def _directly(addresses: WebAddresses) -> Iterator[str]:
-    """Headers that visitors could have forged are replaced."""
+    """Yield the rules for visitors who connect directly. They replace the headers that a visitor could have forged."""
     yield f"{_to_https(addresses.https_port)} unless {{ ssl_fc }} or needs_no_tls"
     yield _DROP_FORWARDED
     yield from _DROP_OTHERS
@@ -106,8 +107,8 @@ def _directly(addresses: WebAddresses) -> Iterator[str]:
 
 
 def _find_visitor(addresses: WebAddresses) -> Iterator[str]:
-    """Each proxy appends its client to X-Forwarded-For. The visitor is the last address that is not a trusted one, and
-    may have forged all before it."""
+    """Yield the rules that find the visitor's address. Each proxy appends its client to X-Forwarded-For, so the visitor
+    is the last address that is not trusted. All addresses before it may be forged."""
     for network in addresses.trusted_proxies:
         yield f"acl is_trusted src {network}"
         yield f"acl is_proxy var(txn.visitor) -m ip {network}"
@@ -118,7 +119,7 @@ def _find_visitor(addresses: WebAddresses) -> Iterator[str]:
 
 
 def _behind_proxies(addresses: WebAddresses) -> Iterator[str]:
-    """The headers of trusted proxies are believed."""
+    """Yield the rules for a web server behind trusted proxies, whose headers are believed."""
     yield f"{_DROP_FORWARDED} unless is_trusted"
     yield from _DROP_OTHERS
     yield "acl has_scheme req.hdr(X-Forwarded-Proto) -m found"

@@ -21,7 +21,7 @@ from typing import NamedTuple
 from ...programs.proxy.agreed import DOMAIN_SOURCE, GROUPS, REPLICA_HEADER, SOURCES
 
 FRESH = "-fresh"
-"""What the name of a twin ends with."""
+"""The suffix of a twin backend's name."""
 IS_SAFE = "{ method GET HEAD }"
 RELAY_FOLDER, RELAY_DESCRIPTOR = "relay", 9
 _RELAY = f"unix@/proc/self/fd/{RELAY_DESCRIPTOR}/socket"
@@ -29,7 +29,7 @@ _RELAY = f"unix@/proc/self/fd/{RELAY_DESCRIPTOR}/socket"
 would stay closed after a failed attempt to replace the process, and keep its ports closed, too."""
 _NO_REUSE = " pool-max-conn 0"
 _TARGET = "x-raftyard-target"
-"""Tells the relay the backend, the address and the port."""
+"""The header that tells the relay the backend, the address and the port."""
 _ENDS_CALL = "{ res.hdr(grpc-status) -m found } { res.hdr(content-type) -m beg application/grpc }"
 _PROTOCOLS = {"http": "", "https": " ssl verify none sni var(txn.host) alpn h2,http/1.1", "grpc": " proto h2"}
 
@@ -46,7 +46,7 @@ class Way(NamedTuple):
 
 
 def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
-    """End a backend that leads straight to the proxy."""
+    """Yield the last lines of a backend that leads straight to the proxy."""
     yield f"  http-response set-var(txn.replica) res.fhdr({REPLICA_HEADER},1)"
     yield f"  http-response del-header {REPLICA_HEADER}"
     yield "  retries 3"
@@ -57,7 +57,7 @@ def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
 
 
 def to_relay(way: Way) -> Iterator[str]:
-    """End a backend that leads through the relay."""
+    """Yield the last lines of a backend that leads through the relay."""
     yield f"  http-request set-header {_TARGET} {way.relay_backend}|%[dst]|%[dst_port]"
     yield f"  http-response del-header content-length if {_ENDS_CALL}"
     yield "  retries 3"
@@ -65,7 +65,7 @@ def to_relay(way: Way) -> Iterator[str]:
 
 
 def relay_sections(ways: Iterable[Way]) -> Iterator[str]:
-    """The relay, with the backends for these ways and for plain routes."""
+    """Yield the sections of the relay, with the backends for these ways and for plain routes."""
     yield "frontend relay"
     yield f"  bind {_RELAY} mode 666"
     yield f"  http-request set-var(txn.to) req.fhdr({_TARGET})"

@@ -26,8 +26,9 @@ _DESCRIBED = "# route "
 
 
 def is_relayed(route: Route) -> bool:
-    """Whether the proxy cannot answer in place of a replica, see `haproxy_forwarding.py`. It does not understand other
-    protocols, only recognizes HAProxy over IPv4, and is not on the way to ACME proofs, whose names begin with `_`."""
+    """Check whether a route needs the relay, because the proxy cannot answer in place of a replica (see
+    `haproxy_forwarding.py`). The proxy only understands HTTP, only recognizes HAProxy over IPv4, and does not handle
+    ACME proofs, whose names begin with `_`."""
     is_http = route.settings is None or route.settings.protocol == "http"
     return not is_http or ":" in route.host or route.domain.startswith("_")
 
@@ -37,28 +38,33 @@ def is_plain(route: Route) -> bool:
 
 
 def backend_of(route: Route) -> str:
-    """The name changes with the settings, so a process with other settings cannot serve the route."""
+    """Return the name of a route's backend. It depends on the settings, so a process with other settings cannot serve
+    the route."""
     if is_plain(route):
         return PLAIN_RELAYED if is_relayed(route) else PLAIN
     return f"site-{sha256(description_of(route).encode()).hexdigest()[:24]}"
 
 
 def description_of(route: Route) -> str:
-    """A comment for the configuration, from which `routes_in` reads what the map lacks."""
+    """Return a comment for the configuration, from which `routes_in` reads what the map lacks."""
     fields = msgspec.to_builtins(msgspec.structs.replace(route, host="", port=0))
     del fields["owner"]
     return _DESCRIBED + msgspec.json.encode(fields).decode()
 
 
 def usual_spelling(route: Route) -> str:
-    """The key of a route as `haproxy_backends.py` spells requests."""
+    """Return the key of a route in the normalized spelling that `haproxy_backends.py` gives to requests."""
     parts = [part.rstrip(".") for part in route.path.lower().split("/")]
     return f"{route.domain}{'/'.join(parts)}{_ends(route)[0]}"
 
 
 def _ends(route: Route) -> tuple[str, ...]:
     match = "below" if route.settings is None else route.settings.match
-    return ("/?", "//?") if match == "exact" else ("",) if match == "prefix" and route.path else ("/",)
+    if match == "exact":
+        return "/?", "//?"
+    if match == "prefix" and route.path:
+        return ("",)
+    return ("/",)
 
 
 def map_of(routes: Iterable[Route]) -> str:
@@ -76,9 +82,9 @@ def _lines(route: Route) -> Iterator[str]:
 
 
 def routes_in(text: str, config: str) -> tuple[Route, ...]:
-    """The routes of `map_of` that this configuration serves."""
+    """Read the routes back from the text of `map_of`, as far as this configuration serves them."""
     comments = [line.removeprefix(_DESCRIBED) for line in config.splitlines() if line.startswith(_DESCRIBED)]
-    described = {backend_of(one): one for one in [msgspec.json.decode(line, type=Route) for line in comments]}
+    described = {backend_of(route): route for route in [msgspec.json.decode(line, type=Route) for line in comments]}
     found = []
     for line in text.splitlines():
         site, _, value = line.partition(" ")

@@ -12,13 +12,13 @@ from http.client import HTTPConnection, HTTPException
 from .readiness import READY_PATH, LostHost
 
 MAX_PROBES = 32
-"""How many run at the same time."""
+"""How many probes run at the same time."""
 MAX_ANSWER_BYTES = 100
 _LOST_TIMEOUT_S = 1.0
 
 
 def ask_health_url(address: str, http_port: int, timeout_s: float) -> tuple[int, str]:
-    """Return its status and text. The status is 0 if there is no answer."""
+    """Request a host's health URL, and return the status and text. The status is 0 if there is no answer."""
     with suppress(OSError, HTTPException), closing(HTTPConnection(address, http_port, timeout_s)) as connection:
         connection.request("GET", READY_PATH)
         with connection.getresponse() as response:

@@ -15,17 +15,18 @@ class Obtained(NamedTuple):
     certificates: tuple[tuple[CertificateRecord, str], ...] = ()
     problems: dict[str, str] = {}
     lacks: str = ""
-    """The program that has to be installed for the others."""
+    """The program that has to be installed before the missing certificates can be obtained."""
 
 
 class Issuer(Protocol):
-    """All methods may block for a moment, so they are called from a separate thread."""
+    """A source of certificates. All methods may block for a moment, so they are called from a separate thread."""
 
     port: int
     """Where an ACME authority gets its proof, on loopback. 0: no authority asks for any."""
 
     def obtain(self, domains: Collection[str], known: Sequence[CertificateRecord], now_s: float) -> Obtained:
-        """Called again and again with all domains. What takes long is returned by a later call."""
+        """Obtain missing certificates. This is called repeatedly with all domains, and a later call returns the results
+        that take long."""
         ...
 
     def retry(self, domains: Collection[str]) -> None:
@@ -33,7 +34,7 @@ class Issuer(Protocol):
         ...
 
     def close(self) -> None:
-        """This program is ending."""
+        """Stop all work, because this program is ending."""
         ...
 
 
@@ -43,27 +44,27 @@ class LocalIssuer:
     port = 0
 
     def retry(self, domains: Collection[str]) -> None:
-        """It has no pauses."""
+        """Do nothing, because this issuer never pauses."""
 
     def close(self) -> None:
-        """Nothing runs."""
+        """Do nothing, because this issuer starts no process."""
 
     def obtain(self, domains: Collection[str], known: Sequence[CertificateRecord], now_s: float) -> Obtained:
         missing = due(domains, known, "local", now_s)
         if not missing:
             return Obtained()
-        authority = next((one.pem for one in known if one.source == "authority"), "")
+        authority = next((record.pem for record in known if record.source == "authority"), "")
         return call_without_loading("cryptography", _issued, authority, missing, now_s)
 
 
 def _issued(authority: str, missing: dict[str, str], now_s: float) -> Obtained:
-    """Certificates for these domains or, if there is no authority yet, only its own."""
+    """Issue certificates for these domains. If there is no authority yet, only create the authority."""
     from .authority import issue, new_authority, record_of  # See `call_without_loading`.
 
     if not authority:
         return Obtained(((record_of(new_authority(now_s), "authority"), ""),))
     made = [record_of(issue(authority, domain, now_s), "local") for domain in missing]
-    return Obtained(tuple([(one, missing[one.name]) for one in made]))
+    return Obtained(tuple([(record, missing[record.name]) for record in made]))
 
 
 def due(
@@ -73,14 +74,14 @@ def due(
     now_s: float,
     outdated: Collection[str] = (),
 ) -> dict[str, str]:
-    """The domains that need a new certificate from this source, with the digest of the one that they have.
-    `outdated` are the digests of certificates that are replaced before their time."""
+    """Return the domains that need a new certificate from this source, each with the digest of its current one.
+    `outdated` lists the digests of certificates that must be replaced early."""
     found = {}
     for domain in domains:
         best = best_for(domain, known, int(now_s * 1000))
         if best is not None and best.source == "own" and best.expires_ms > now_s * 1000:
             continue
-        current = next((one for one in known if one.name == domain and one.source == source), None)
+        current = next((record for record in known if record.name == domain and record.source == source), None)
         if current is None or now_s * 1000 >= current.renew_ms or current.digest in outdated:
             found[domain] = "" if current is None else current.digest
     return found

@@ -1,4 +1,4 @@
-"""What the DomainPublisher is told, and what it has obtained."""
+"""The messages that the DomainPublisher receives and sends."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ class ClusterSites(Message, frozen=True, kw_only=True, gc=False):
 
 
 class FindPortOwner(Message, frozen=True, kw_only=True, gc=False):
-    """From a front door of this host: who will have the web ports once a stack has these `claims` instead of its
-    present ones, except for those of the services that it `keeps`? The value of the `NodeAnswer` is a `PortOwner`, or
-    None if the web server may have them."""
+    """From a front door of this host: who would own the web ports if a stack replaced its present claims with these
+    `claims`? The services that it `keeps` retain their claims. The value of the `NodeAnswer` is a `PortOwner`, or None
+    if the web server may have the ports."""
 
     ref: int
     reply_to: str
@@ -32,15 +32,15 @@ class FindPortOwner(Message, frozen=True, kw_only=True, gc=False):
 
 class KnownCertificates(Message, frozen=True, kw_only=True, gc=False):
     """From the front door of cluster 0: all certificates in its log. `issuer` is the address of the host that obtains
-    those that are missing, or empty if this one does."""
+    missing certificates, or empty if this one does."""
 
     certificates: tuple[CertificateRecord, ...]
     issuer: str = ""
 
 
 class NewCertificates(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door of cluster 0: what this host has obtained, each with the digest of its predecessor, and the
-    digests of those that are not needed any more."""
+    """To the front door of cluster 0: the certificates that this host has obtained, each with the digest of its
+    predecessor, and the digests of certificates that are no longer needed."""
 
     certificates: tuple[tuple[CertificateRecord, str], ...] = ()
     unused: tuple[str, ...] = ()

@@ -61,14 +61,14 @@ _RESTS_S = 10.0
 _BACKOFF = Backoff(first_s=(1.0, 3.0, 7.0, 15.0), longest_s=15.0)
 """Each attempt to start the web server is a process, which fails while, for example, another program has its port."""
 _KNOWN_S = 15.0
-"""After a start, domains that were served before are kept for this time, until all clusters and ports are known."""
+"""After a start, the domains that were served before are kept for this time, until all clusters and ports are known."""
 _STORED_S = 5.0
 """How long a new certificate may take until it is in the log. After that, it is sent again: authorities only issue a
 few for the same domain per week."""
 _RECORDS_S = 15.0
 """How long an authority is not asked for a domain whose DNS records are being created."""
 _WATCH_S = 10.0
-"""How often a host without domains looks whether another program has the web ports."""
+"""How often a host without domains checks whether another program has the web ports."""
 _RESERVED = "this is the domain of the dashboard; give the service another one, or change DASHBOARD_DOMAIN"
 _REQUEST_READER = "request-log"
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
@@ -83,7 +83,7 @@ class Websites(msgspec.Struct, frozen=True, kw_only=True):
     has_own_authority: bool = False
     """Whether even public domains get certificates that browsers do not trust."""
     dashboard: Route | None = None
-    """Leads to this server. No service gets any path of its domain."""
+    """The route to this server's dashboard. No service gets any path of its domain."""
     host: str = "127.0.0.1"
     address: str = "127.0.0.1"
     http_port: int = 80
@@ -157,12 +157,12 @@ class DomainPublisher(Actor):
         self._away, self._backoff = "", _BACKOFF
         """Why the web server did not serve them, and when it is asked again."""
         self._is_broken = False
-        """Whether that is a fault of the web server itself."""
+        """Whether the reason is a fault of the web server itself."""
         self._before: dict[tuple[str, str], Route] = {}
         """What was served before a restart and is not known again yet."""
         self._known_ns = 0
         self._site_ports: dict[tuple[str, str, str, str], HostPort] = {}
-        """By cluster, service, domain and path."""
+        """The published port of each site, by cluster, service, domain and path."""
         self._owners: dict[str, str] = {}
         """The cluster that has each domain."""
         self._problems: dict[str, str] = {}
@@ -175,10 +175,10 @@ class DomainPublisher(Actor):
         self._rests_until_ns = 0
 
     def on_start(self) -> None:
-        """The web server may still run since before a restart."""
+        """Adopt the routes of a web server that has kept running since before a restart."""
         self._report_fault = self._server.report_fault = FaultReporter(self.context, "haproxy").report
         self._report_routes = FaultReporter(self.context, "routes").report
-        self._served = tuple([one for one in self._server.served() if one.domain not in (PROOF, PROOF_ELSEWHERE)])
+        self._served = tuple([route for route in self._server.served() if route.domain not in (PROOF, PROOF_ELSEWHERE)])
         self._before = {(route.domain, route.path): route for route in self._served}
         if self._served:
             self._known_ns = self.context.now_ns() + ns_from_s(_KNOWN_S)
@@ -186,7 +186,7 @@ class DomainPublisher(Actor):
         self.context.send(HOST, PublisherStarted())
 
     def on_stop(self) -> None:
-        """The web server continues without this program, if possible."""
+        """Leave the web server running without this program, if possible."""
         self._server.close()
         self._issuer.close()
 
@@ -252,7 +252,7 @@ class DomainPublisher(Actor):
             self._poll_after(0)
 
     def _poll_after(self, delay_s: float) -> None:
-        """This also ends a rest."""
+        """Schedule the next poll, and end the current rest."""
         if self._timer is not None:
             self._timer.cancel()
         self._rests_until_ns = 0
@@ -293,7 +293,7 @@ class DomainPublisher(Actor):
             self._serve_with_certificates((*proof, *routes), domains, known.certificates)
             self._served, self._served_sites, self._backoff = routes, dict(self._sites), _BACKOFF
             self._note_serving(routes)
-            authority = next((one for one in known.certificates if one.source == "authority"), None)
+            authority = next((record for record in known.certificates if record.source == "authority"), None)
             if authority is not None:
                 self._server.publish_authority(without_key(authority.pem))
         except WebServerAway as error:
@@ -303,13 +303,14 @@ class DomainPublisher(Actor):
             self._away, self._outdated = _unwritable(error), self._find_outdated(routes)
 
     def _find_outdated(self, routes: tuple[Route, ...]) -> tuple[str, ...]:
-        """Without a disk, the web server has all routes that need neither a new configuration nor a certificate."""
+        """List the domains that are not served as they should be while the disk takes no writes. The web server then
+        only gets the routes that need neither a new configuration nor a certificate."""
         earlier = {route.domain for route in self._served}
         current = {route for route in self._server.served() if route.domain in earlier}
         return tuple(dict.fromkeys([route.domain for route in routes if route not in current]))
 
     def _routes(self) -> tuple[Route, ...]:
-        """If two clusters have the same domain, the first of them gets it."""
+        """Return the routes of all clusters. If two clusters have the same domain, the first one gets it."""
         if self.context.now_ns() >= self._known_ns:
             self._before = {}
         found: dict[tuple[str, str], Route] = {}
@@ -345,7 +346,8 @@ class DomainPublisher(Actor):
     # -- who has the web ports
 
     def _note_claims(self, message: ClusterSites) -> None:
-        """Views are repeated, which is also the time to look for an owner that no domain has met yet."""
+        """Record which ports a cluster's services claim. This message is repeated, so it is also the occasion to look
+        for an owner of the web ports before any domain needs them."""
         has_changed = message.port_claims != self._claims.get(message.cluster)
         self._claims[message.cluster] = message.port_claims
         if has_changed and self._away:
@@ -372,7 +374,8 @@ class DomainPublisher(Actor):
                 self._taken_ports.note_serving(bool(routes))
 
     def _find_owner(self, *, is_idle: bool = False) -> PortOwner | None:
-        """None if the web server has the ports, or may take them. Raises OSError."""
+        """Find out who owns the web ports. Returns None if the web server has them, or may take them. Raises
+        OSError."""
         if self._served or self._server.served():
             return None
         claimant = self._find_claimant(self._claims)
@@ -399,7 +402,7 @@ class DomainPublisher(Actor):
     # -- certificates
 
     def _proof(self, issuer: str) -> tuple[Route, ...]:
-        """Where an ACME authority finds its proof, whichever host it asks."""
+        """Return the routes that lead an ACME authority to its proof, whichever host it asks."""
         if not self._issuer.port:
             return ()
         if issuer:
@@ -409,10 +412,10 @@ class DomainPublisher(Actor):
     def _serve_with_certificates(
         self, routes: tuple[Route, ...], domains: tuple[str, ...], known: tuple[CertificateRecord, ...]
     ) -> None:
-        """A domain whose certificate is refused gets its next best one."""
+        """Serve the routes with their certificates. A domain whose certificate is refused gets its next best one."""
         while True:
             selected = self._selection.select(domains, known, self.context.wall_ns() // NS_PER_MS)
-            refused = self._server.serve(routes, {domain: one.pem for domain, one in selected.items()})
+            refused = self._server.serve(routes, {domain: record.pem for domain, record in selected.items()})
             if not refused:
                 self._certified = frozenset(selected)
                 return
@@ -437,8 +440,8 @@ class DomainPublisher(Actor):
         return best is not None and best.source == "acme" and best.expires_ms > now_ms
 
     def _obtain(self, domains: tuple[str, ...], known: tuple[CertificateRecord, ...]) -> dict[str, str]:
-        """Have missing certificates added to the log, and remove those that are not needed. Returns why domains have
-        none."""
+        """Have missing certificates added to the log, and unneeded ones removed. Returns the reason for each domain
+        that has no certificate."""
         now_ns, now_s = self.context.now_ns(), self.context.wall_ns() / NS_PER_S
         self._send_again(domains, known, now_ns)
         awaited = [name for name in domains if self._issuer.port and lacks_trust(name, known, int(now_s * 1000))]
@@ -450,15 +453,16 @@ class DomainPublisher(Actor):
         obtained = self._issuer.obtain(wanted, self._selection.for_issuer(known), now_s)
         unused = self._selection.find_unused(domains, known, int(now_s * 1000))
         if obtained.certificates or unused:
-            self._unstored |= {one.name: _Sent(one, before, now_ns) for one, before in obtained.certificates}
+            self._unstored |= {record.name: _Sent(record, before, now_ns) for record, before in obtained.certificates}
             new = NewCertificates(certificates=obtained.certificates, unused=unused)
             self.context.send(cluster_actor("0"), new)
         self._lacks = self._lacks or obtained.lacks
         return dict.fromkeys((*awaited, *early), PENDING) | obtained.problems
 
     def _send_again(self, domains: tuple[str, ...], known: tuple[CertificateRecord, ...], now_ns: int) -> None:
-        """New certificates, unless the log has them or others by now. It may have had no leader."""
-        current = {(one.source, one.name): one.digest for one in known}
+        """Send new certificates again, because the cluster may have had no leader. Skip a certificate if the log has
+        it, or another new one, by now."""
+        current = {(record.source, record.name): record.digest for record in known}
         self._unstored = {
             name: sent
             for name, sent in self._unstored.items()
@@ -479,7 +483,10 @@ class DomainPublisher(Actor):
         has_dashboard = cluster == "0" and self._dashboard
         domains |= {self._dashboard: None} if has_dashboard else {}
         found = [expiring(domain, known, now_ms, self._renewals.get(domain, "")) for domain in domains]
-        report: DomainReport = {"closed": self._closed(cluster), "expiring": [one for one in found if one is not None]}
+        report: DomainReport = {
+            "closed": self._closed(cluster),
+            "expiring": [expiring for expiring in found if expiring is not None],
+        }
         # A web server that has never run lets nobody in.
         report["guards"] = guard_digests((self._served_sites if self._served else self._sites).get(cluster, ()))
         if self._certificates is not None:
@@ -492,7 +499,7 @@ class DomainPublisher(Actor):
         return report
 
     def _closed(self, cluster: str) -> list[ClosedDomain]:
-        """The domains of a cluster that are not served."""
+        """List the domains of a cluster that are not served."""
         found: list[ClosedDomain] = []
         for site in self._sites.get(cluster, ()):
             name = f"{site.domain}{site.path}"
@@ -501,12 +508,12 @@ class DomainPublisher(Actor):
                 taken = f"it belongs to a service of cluster {owner.partition(':')[0]}"
                 found.append({"service": site.service, "domain": name, "problem": f"{taken}; choose another domain"})
             elif problem := self._problems.get(name):
-                one: ClosedDomain = {"service": site.service, "domain": name, "problem": problem}
-                found.append(one | {"lacks": self._lacks} if self._lacks else one)
+                closed_domain: ClosedDomain = {"service": site.service, "domain": name, "problem": problem}
+                found.append(closed_domain | {"lacks": self._lacks} if self._lacks else closed_domain)
         return found
 
     def _report(self, problems: dict[str, str]) -> None:
-        """Events about changes."""
+        """Emit an event for each domain whose problem has changed."""
         self._dashboard_problem, problems = problems.get(self._dashboard, ""), problems | {self._dashboard: _RESERVED}
         for cluster, sites in self._sites.items():
             for site in sites:

@@ -26,7 +26,7 @@ class LostHost(NamedTuple):
     takes_clients: bool
     """Whether its proxy can be reached."""
     answer: str = ""
-    """Of its health URL, if that can be reached."""
+    """What its health URL answers, if that can be reached."""
 
 
 class HostFacts(NamedTuple):
@@ -39,7 +39,7 @@ class HostFacts(NamedTuple):
     has_replicas: bool
     """Whether some domain has a healthy replica here. Also true while that is unknown, or any host is connected."""
     lost: tuple[LostHost, ...]
-    """Only known after some time without a majority."""
+    """The lost hosts. They are only known after some time without a majority."""
 
 
 def judge_host(facts: HostFacts) -> str:

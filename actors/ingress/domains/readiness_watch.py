@@ -33,7 +33,7 @@ class ReadinessWatch:
         self._lost: tuple[LostHost, ...] = ()
         self._ask_at_s: float | None = None
         self._settled_basis: object = None
-        """What the current answer follows from, unless time alone can change it."""
+        """The facts from which the current answer follows, unless time alone can change that answer."""
 
     def note_ports(self, ports: PortsOpen) -> None:
         """Remember the proxy's last pulse while it restarts, so that the URL fails meanwhile."""
@@ -72,7 +72,7 @@ class ReadinessWatch:
                 self._server.set_readiness(readiness)
 
     def _faulty_parts(self, host: str) -> tuple[str, ...]:
-        return tuple([one.part for one in self._hosts.conditions.get(host, ()) if one.part in _PARTS])
+        return tuple([condition.part for condition in self._hosts.conditions.get(host, ()) if condition.part in _PARTS])
 
     def _is_starting(self, now_s: float, *, lacks_ports: bool) -> bool:
         self._starting_until_s = (self._starting_until_s or now_s + MAX_STARTING_S) if lacks_ports else None

@@ -16,41 +16,45 @@ class Selection:
     def __init__(self, *, uses_acme: bool) -> None:
         self._uses_acme = uses_acme
         self._refused: dict[str, str] = {}
-        """The reasons, by digest."""
+        """Why each certificate was refused, by its digest."""
 
     def select(
         self, domains: Collection[str], known: Sequence[CertificateRecord], now_ms: int
     ) -> dict[str, CertificateRecord]:
-        """By domain. Those without a certificate are missing."""
-        usable = [one for one in known if one.digest not in self._refused]
+        """Return the best certificate for each domain. Domains without a certificate are left out."""
+        usable = [record for record in known if record.digest not in self._refused]
         if not self._uses_acme:
-            # Those of a former authority are not deleted, so a setting that was removed by mistake costs nothing.
-            local = {one.name for one in usable if one.source == "local" and one.expires_ms > now_ms}
-            usable = [one for one in usable if one.source != "acme" or one.name not in local]
-        return {domain: one for domain in domains if (one := best_for(domain, usable, now_ms)) is not None}
+            # The certificates of a former authority are not deleted, so a setting that was removed by mistake costs
+            # nothing.
+            local = {record.name for record in usable if record.source == "local" and record.expires_ms > now_ms}
+            usable = [record for record in usable if record.source != "acme" or record.name not in local]
+        return {domain: best for domain in domains if (best := best_for(domain, usable, now_ms)) is not None}
 
     def find_unused(self, domains: Collection[str], known: Sequence[CertificateRecord], now_ms: int) -> tuple[str, ...]:
-        """List the digests of expired certificates of former domains, and of those from the cluster's own authority
-        that one from an ACME authority has replaced."""
-        issued = [one for one in known if one.source in ("acme", "local")]
-        selected = self.select([one.name for one in issued if one.source == "local"], issued, now_ms)
-        replaced = {domain for domain, one in selected.items() if one.source == "acme" and one.expires_ms > now_ms}
-        expired = [one for one in issued if one.name not in domains and one.expires_ms < now_ms]
-        provisional = [one for one in issued if one.source == "local" and one.name in replaced]
-        return tuple(dict.fromkeys([one.digest for one in (*expired, *provisional)]))
+        """List the digests of unneeded certificates: expired ones of former domains, and local ones that a certificate
+        from an ACME authority has replaced."""
+        issued = [record for record in known if record.source in ("acme", "local")]
+        selected = self.select([record.name for record in issued if record.source == "local"], issued, now_ms)
+        replaced = {
+            domain for domain, record in selected.items() if record.source == "acme" and record.expires_ms > now_ms
+        }
+        expired = [record for record in issued if record.name not in domains and record.expires_ms < now_ms]
+        provisional = [record for record in issued if record.source == "local" and record.name in replaced]
+        return tuple(dict.fromkeys([record.digest for record in (*expired, *provisional)]))
 
     def refuse(self, selected: Mapping[str, CertificateRecord], reasons: Mapping[str, str]) -> None:
-        """The web server has refused the certificates of these domains."""
+        """Record that the web server has refused the certificates of these domains."""
         self._refused |= {selected[domain].digest: reason for domain, reason in reasons.items()}
 
     def for_issuer(self, known: Sequence[CertificateRecord]) -> list[CertificateRecord]:
-        """Without refused certificates of the user, whose domains need others. To request a refused one from its
-        authority again would only use up the limits there."""
-        return [one for one in known if one.source != "own" or one.digest not in self._refused]
+        """Return the certificates that the issuer should know. The user's refused certificates are left out, so that
+        their domains get others. Refused certificates from an authority stay, because requesting them again would only
+        use up its rate limits."""
+        return [record for record in known if record.source != "own" or record.digest not in self._refused]
 
     def refused(self, domains: Collection[str], known: Sequence[CertificateRecord]) -> Iterator[RefusedCertificate]:
-        """The refused certificates that these domains would use."""
-        for one in known:
-            if (reason := self._refused.get(one.digest)) is not None:
-                for domain in [domain for domain in domains if is_for(one, domain)]:
-                    yield {"name": one.name, "domain": domain, "problem": reason}
+        """Yield the refused certificates that these domains would use."""
+        for record in known:
+            if (reason := self._refused.get(record.digest)) is not None:
+                for domain in [domain for domain in domains if is_for(record, domain)]:
+                    yield {"name": record.name, "domain": domain, "problem": reason}

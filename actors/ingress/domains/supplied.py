@@ -24,10 +24,10 @@ from ...state.values.certificates import CertificateRecord
 from .authority import names_in, record_of
 
 _LARGEST = 15_000
-"""HAProxy accepts no more in one command."""
+"""The size limit in bytes. HAProxy accepts no more in one command."""
 _MOST_IN_CHAIN = 100
 _SLOW_CLOCK_S = 300
-"""A new certificate may seem to begin that much later."""
+"""How far in the future a new certificate may begin, because this machine's clock may be slow."""
 _CURVES = ("secp256r1", "secp384r1", "secp521r1")
 _BEGIN = re.compile(r"-----BEGIN ([A-Z0-9 ]{1,40})-----")
 _NOT_BASE64 = re.compile(r"\\[nr]|[^A-Za-z0-9+/=]")
@@ -43,7 +43,7 @@ class WrongCertificate(ValueError):
 
 
 def read_own(certificate: str, key: str, now_s: float) -> CertificateRecord:
-    """A certificate of the user, which has to be valid at this time. Raises WrongCertificate."""
+    """Read a certificate that the user supplies, which has to be valid at `now_s`. Raises WrongCertificate."""
     pem = servable(certificate, key)
     leaf = x509.load_pem_x509_certificate(pem.encode())
     begin, end = leaf.not_valid_before_utc, leaf.not_valid_after_utc
@@ -56,19 +56,19 @@ def read_own(certificate: str, key: str, now_s: float) -> CertificateRecord:
 
 
 def servable(certificate: str, key: str) -> str:
-    """The certificate, its chain and its key as PEM, from texts that contain them in any order and layout. Raises
-    WrongCertificate."""
+    """Return the certificate, its chain and its key as PEM, from texts that contain them in any order and layout.
+    Raises WrongCertificate."""
     given, private = _certificates_in(certificate), _key_in(key)
     try:
         chain = _chain_of(private, given)
         _check_purpose(chain[0])
-        for one in chain:
-            _check_strength(one, "the certificate" if one is chain[0] else "a certificate of the chain")
+        for member in chain:
+            _check_strength(member, "the certificate" if member is chain[0] else "a certificate of the chain")
     except WrongCertificate:
         raise
     except (ValueError, UnsupportedAlgorithm, x509.DuplicateExtension, x509.UnsupportedGeneralNameType) as error:
         raise WrongCertificate("certificate", f"the certificate cannot be read ({error})", _ANOTHER) from None
-    parts = [one.public_bytes(Encoding.PEM) for one in chain]
+    parts = [member.public_bytes(Encoding.PEM) for member in chain]
     parts.append(private.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     pem = b"".join(parts).decode()
     if len(pem) > _LARGEST:
@@ -78,7 +78,7 @@ def servable(certificate: str, key: str) -> str:
 
 
 def _blocks(text: str, kind: str) -> list[bytes]:
-    """The content of the blocks whose label ends with `kind`. Raises ValueError.
+    """Return the content of the blocks whose label ends with `kind`. Raises ValueError.
 
     Editors, mail programs and forms indent lines, join them or escape their ends, and put any text around blocks."""
     _, *parts = _BEGIN.split(text)
@@ -112,13 +112,13 @@ def _key_in(text: str) -> PrivateKeyTypes:
 
 
 def _chain_of(key: PrivateKeyTypes, given: list[x509.Certificate]) -> list[x509.Certificate]:
-    """The certificate of the key first, and each one before that of its issuer."""
-    chain = [one for one in given if one.public_key() == key.public_key()][:1]
+    """Order the certificates as a chain: the key's certificate first, and each one followed by its issuer's."""
+    chain = [certificate for certificate in given if certificate.public_key() == key.public_key()][:1]
     if not chain:
         hint = "send the key with which the certificate was requested"
         raise WrongCertificate("key", "the key does not belong to the certificate", hint)
-    rest = [one for one in given if one is not chain[0]]
-    while issuer := next((one for one in rest if one.subject == chain[-1].issuer), None):
+    rest = [certificate for certificate in given if certificate is not chain[0]]
+    while issuer := next((certificate for certificate in rest if certificate.subject == chain[-1].issuer), None):
         chain.append(issuer)
         rest.remove(issuer)
     return chain + rest
@@ -135,9 +135,10 @@ def _check_purpose(leaf: x509.Certificate) -> None:
             raise WrongCertificate("certificate", "the certificate is not for web servers", hint)
 
 
-def _check_strength(one: x509.Certificate, which: str) -> None:
-    """What OpenSSL demands at security level 2, the default of most distributions, and what TLS 1.3 supports."""
-    match key := one.public_key():
+def _check_strength(certificate: x509.Certificate, which: str) -> None:
+    """Check that a certificate meets OpenSSL's security level 2, the default of most distributions, and that TLS 1.3
+    supports it."""
+    match key := certificate.public_key():
         case rsa.RSAPublicKey():
             wrong = f"an RSA key of only {key.key_size:,} bits" if key.key_size < 2048 else ""
         case ec.EllipticCurvePublicKey():
@@ -149,15 +150,16 @@ def _check_strength(one: x509.Certificate, which: str) -> None:
     if wrong:
         hint = f"{_ANOTHER}, with an RSA key of at least 2,048 bits or an EC key on P-256 or P-384"
         raise WrongCertificate("certificate", f"{which} has {wrong}", hint)
-    digest = one.signature_hash_algorithm
+    digest = certificate.signature_hash_algorithm
     # Nobody checks the signature of a root.
-    if digest is not None and digest.name in ("md5", "sha1") and one.issuer != one.subject:
+    if digest is not None and digest.name in ("md5", "sha1") and certificate.issuer != certificate.subject:
         reason = f"{which} is signed with {digest.name.upper()}, which is no longer secure"
         raise WrongCertificate("certificate", reason, f"{_ANOTHER} or chain, signed with SHA-256")
 
 
 def _check_with_openssl(pem: str) -> None:
-    """HAProxy uses the same library. It only reads files, and the key must not reach a disk."""
+    """Check that OpenSSL, which HAProxy also uses, loads the certificate. It only reads files, but the key must not
+    reach a disk."""
     if not hasattr(os, "memfd_create"):
         return
     try:

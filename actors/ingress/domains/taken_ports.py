@@ -26,7 +26,7 @@ _HELD_S = 9.0
 """After this time, a listener is the owner even if no domain needs the ports."""
 Claims = Mapping[str, tuple[PortClaim, ...]]
 Sites = Mapping[str, tuple[Site, ...]]
-"""Both by cluster."""
+"""The sites of each cluster. The claims are by cluster, too."""
 _ALL_ADDRESSES = ("", "0.0.0.0", "::")
 
 
@@ -37,7 +37,8 @@ class PortOwner(msgspec.Struct, frozen=True, kw_only=True):
     problem: str
     cluster: str = ""
     stack: str = ""
-    """Those of the service, or its name if it has no stack. Both are empty for another program."""
+    """The cluster and the stack of the service. A service without a stack has its own name there. Both are empty for
+    another program."""
     is_away: bool = False
     """Whether it is only remembered, and nothing listens now."""
 

@@ -26,7 +26,7 @@ class Route(msgspec.Struct, frozen=True, kw_only=True, order=True):
     port: int
     settings: Domain | None = None
     is_strict: bool = False
-    """Whether requests must be spelled so that no replica can take them for those of another route."""
+    """Whether requests must be spelled so that no replica can mistake them for requests to another route."""
     owner: str = ""
     """Its service, as `requests/haproxy_log.py` encodes it for the request log."""
 
@@ -45,14 +45,15 @@ class WebServerBroken(WebServerAway):
 
 
 class WebServer(Protocol):
-    """All methods block, so they are called from a separate thread. They raise WebServerAway, and OSError if the
-    disk takes no writes. Even then, `serve` leaves no route open without its new guard."""
+    """The interface of a web server. All methods block, so they are called from a separate thread. They raise
+    WebServerAway, and OSError if the disk takes no writes. Even then, `serve` leaves no route open without its new
+    guard."""
 
     report_fault: Callable[[str], None]
     """Set by the owner, and called repeatedly while a method waits for a web server that does not answer."""
 
     def served(self) -> tuple[Route, ...]:
-        """The routes of the last `serve`, also if that was before a restart of this program."""
+        """Return the routes of the last `serve`, also if that was before a restart of this program."""
         ...
 
     def serve(self, routes: tuple[Route, ...], certificates: Mapping[str, str]) -> Mapping[str, str]:
@@ -77,7 +78,7 @@ class WebServer(Protocol):
         ...
 
     def close(self) -> None:
-        """This program is ending. The web server continues, unless nothing is stored."""
+        """Let go of the web server, because this program is ending. It keeps running, unless nothing is stored."""
         ...
 
 
@@ -101,8 +102,10 @@ class SimulatedWebServer(SimulatedDaemon):
             raise WebServerBroken(fault)
         elif routes != self.routes and (error := self._disk.write_error) is not None:
             # Like HAProxy, it can change addresses and remove routes without a new configuration.
-            known = [(one.domain, one.path, one.settings, one.is_strict) for one in self.routes]
-            self.routes = tuple([one for one in routes if (one.domain, one.path, one.settings, one.is_strict) in known])
+            known = [(route.domain, route.path, route.settings, route.is_strict) for route in self.routes]
+            self.routes = tuple(
+                [route for route in routes if (route.domain, route.path, route.settings, route.is_strict) in known]
+            )
             raise error
         self.routes, self.certificates = routes, certificates
         return {}

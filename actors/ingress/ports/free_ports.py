@@ -1,8 +1,8 @@
 """Published ports without a fixed number have the same one on all hosts.
 
 The first host with replicas chooses it, and the others follow. Hosts that choose at the same time try the same number
-first. If one of them had to take another one, the number of most hosts wins, and the highest of several: those that
-only one host had to choose are higher.
+first. If one of them had to take another one, the number that most hosts use wins. In a tie, the highest number wins,
+because a number that a host had to choose as a substitute is higher.
 """
 
 from __future__ import annotations
@@ -15,7 +15,8 @@ from ...messages import OfferPorts
 from ...state.specs.service import HostPort
 
 _FIRST, _COUNT = 30_000, 2_768
-"""Systems take the ports of outgoing connections, and any free port, from above these."""
+"""The range of these numbers. It lies below the range from which systems take free ports and the ports of outgoing
+connections."""
 
 
 def preferred_number(name: str) -> int:
@@ -24,7 +25,7 @@ def preferred_number(name: str) -> int:
 
 
 def agreed_numbers(offers: Iterable[OfferPorts]) -> dict[tuple[str, str, HostPort], int]:
-    """The numbers of all ports without a fixed one, by what each host with replicas reports."""
+    """Decide the number of each port without a fixed one, from the reports of the hosts with replicas."""
     found: dict[tuple[str, str, HostPort], Counter[int]] = {}
     for port in (port for offer in offers for port in offer.more if port.number):
         found.setdefault((port.cluster, port.service, port.port), Counter())[port.number] += 1

@@ -1,4 +1,4 @@
-"""The certificate with which the proxy of a host proves to those of the others who it is."""
+"""The certificate with which a host's proxy proves its identity to the proxies of other hosts."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from datetime import UTC, datetime
 
 
 def new_certificate() -> tuple[str, str]:
-    """A self-signed certificate and its private key, in PEM. It never expires, because hosts may disagree about the
-    time, and it only exists in the memory of a server and its proxy."""
+    """Create a self-signed certificate and its private key, in PEM. It never expires, because hosts may disagree about
+    the time, and it only exists in the memory of a server and its proxy."""
     # Imported on first use, because a single machine does not need it.
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes

@@ -38,9 +38,9 @@ def take_listeners(pid: int, end: Callable[[], object]) -> list[socket.socket]:
     """Copy the sockets of a proxy that cannot send them. `end` makes it close its own."""
     sockets = _copy_listeners(pid)
     with ExitStack() as stack:
-        for one in sockets:
-            stack.callback(_admit_clients, one)
-            _delay_clients(one)
+        for listener in sockets:
+            stack.callback(_admit_clients, listener)
+            _delay_clients(listener)
         if sockets:
             time.sleep(_SETTLE_S)
         end()
@@ -57,7 +57,7 @@ def open_remaining(ports: Iterable[tuple[str, int, str]]) -> list[socket.socket]
 
 
 def _copy_listeners(pid: int) -> list[socket.socket]:
-    """The TCP sockets on which a process listens, as far as the system allows."""
+    """Copy the TCP sockets on which a process listens, as far as the system allows."""
     copies = []
     if sys.platform == "linux":
         with suppress(OSError, AttributeError), ExitStack() as stack:
@@ -71,7 +71,7 @@ def _copy_listeners(pid: int) -> list[socket.socket]:
 
 
 def _listeners_of(process: Path) -> list[int]:
-    """Their file descriptors. Raises OSError."""
+    """List the file descriptors of a process's listening sockets. Raises OSError."""
     rows = [line.split() for table in process.glob("net/tcp*") for line in table.read_text().splitlines()]
     listening = {f"socket:[{row[9]}]" for row in rows if row[3] == _LISTENING}
     found = []

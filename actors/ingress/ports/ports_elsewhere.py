@@ -15,14 +15,14 @@ SILENT_S = 5.0
 """A host that has not reported for this long may have failed, or only lacks its server. It keeps its clients, because
 the proxy finds out which it is. But its services may have been removed meanwhile."""
 FORGET_S = 330.0
-"""After this time, its replicas have been replaced even if they answer, see `leader/nodes/status.py`."""
+"""After this time, a silent host's replicas have been replaced even if they answer, see `leader/nodes/status.py`."""
 
 
 def offer_of(
     reply_to: str, ports: tuple[PublishedPort, ...], state: ProxyState, outdated: Collection[str] = ()
 ) -> OfferPorts:
-    """What a host tells the others about its own ports. It cannot follow the logs of the `outdated` clusters."""
-    numbers = {port_key(one): one.number for one in state.ports if not one.port.published}
+    """Return what a host tells the others about its own ports. It cannot follow the logs of the `outdated` clusters."""
+    numbers = {port_key(status): status.number for status in state.ports if not status.port.published}
     offered = [
         OfferedPort(
             cluster=port.cluster,
@@ -35,8 +35,14 @@ def offer_of(
         )
         for port in ports
     ]
-    fixed = tuple([one for one in offered if one.port.published and one.port.protocol == "tcp"])
-    more = tuple([one for one in offered if one not in fixed])
+    fixed = tuple(
+        [
+            offered_port
+            for offered_port in offered
+            if offered_port.port.published and offered_port.port.protocol == "tcp"
+        ]
+    )
+    more = tuple([offered_port for offered_port in offered if offered_port not in fixed])
     return OfferPorts(reply_to=reply_to, ports=fixed, gate=state.gate, more=more)
 
 
@@ -46,7 +52,7 @@ class PortsElsewhere:
     def __init__(self) -> None:
         self._heard: dict[str, tuple[int, OfferPorts]] = {}
         self._superseded: dict[str, set[PortKey]] = {}
-        """The ports of each silent host that others have served since. They close when those others close them."""
+        """For each silent host, its ports that other hosts have served since. They close when these hosts close them."""
         self._removed_clusters: set[str] = set()
 
     def forget_cluster(self, cluster: str) -> None:
@@ -60,7 +66,7 @@ class PortsElsewhere:
         return msgspec.structs.replace(offer, ports=ports, more=more)
 
     def hear(self, host: str, offer: OfferPorts, now_ns: int) -> bool:
-        """Returns whether that is news."""
+        """Record a host's report, and return whether it contains news."""
         if self._removed_clusters:
             offer = self._without_removed(offer)
         heard_ns, before = self._heard.get(host, (0, None))
@@ -72,7 +78,7 @@ class PortsElsewhere:
         return all(host in self._heard for host in hosts)
 
     def offers(self, hosts: tuple[str, ...], now_ns: int) -> dict[str, OfferPorts]:
-        """The reports of these hosts that still count."""
+        """Return the reports of these hosts that still count."""
         heard = [(host, *self._heard[host]) for host in sorted(hosts) if host in self._heard]
         return {host: offer for host, heard_ns, offer in heard if now_ns - heard_ns <= ns_from_s(FORGET_S)}
 
@@ -84,9 +90,10 @@ class PortsElsewhere:
         now_ns: int,
         service_ranks: ServiceRanks,
     ) -> tuple[PublishedPort, ...]:
-        """All ports to listen on: those with replicas on this host, followed by those of the other `hosts`. Each lists
-        the other hosts that have healthy replicas. `own` is what this host reports. Ports without a fixed number wait
-        for the one that their hosts choose. Only the highest rank of a service serves it, even if no host offers that.
+        """Return all ports to listen on: first the ports with replicas on this host, then the ports of the other
+        `hosts`. Each lists the other hosts that have healthy replicas. `own` is what this host reports. Ports without a
+        fixed number wait for the one that their hosts choose. Only the highest rank of a service serves it, even if no
+        host offers that.
         """
         offers = self.offers(hosts, now_ns)
         silent = [host for host in offers if now_ns - self._heard[host][0] > ns_from_s(SILENT_S)]
@@ -101,7 +108,7 @@ class PortsElsewhere:
                     superseded.add(port_key(port))
                 if port_key(port) not in superseded and (port.port.published, port.port.protocol) not in taken:
                     listed.append(port)
-        joined: dict[PortKey, PublishedPort] = {port_key(one): one for one in ports}
+        joined: dict[PortKey, PublishedPort] = {port_key(port): port for port in ports}
         for port in listed:
             joined.setdefault(port_key(port), PublishedPort(cluster=port.cluster, service=port.service, port=port.port))
         # A silent host may still report the primary of a service that was removed, and whose successor has lower ranks.
@@ -114,14 +121,14 @@ class PortsElsewhere:
         gates, numbers = _gates(offers.values(), ranks, current), agreed_numbers([own, *offers.values()])
         return tuple(
             msgspec.structs.replace(
-                one,
-                backends=one.backends if one.rank == ranks.get(key, "") and key not in replaced else (),
+                port,
+                backends=port.backends if port.rank == ranks.get(key, "") and key not in replaced else (),
                 elsewhere=tuple(gates.get(key, ())),
                 number=numbers.get(key, 0),
                 rank=ranks.get(key, ""),
             )
-            for key, one in joined.items()
-            if one.port.published or key in numbers or one in ports
+            for key, port in joined.items()
+            if port.port.published or key in numbers or port in ports
         )
 
 
@@ -130,14 +137,15 @@ def _ports_of(*offers: OfferPorts) -> list[OfferedPort]:
 
 
 def _highest_ranks(ports: Iterable[OfferedPort]) -> dict[PortKey, str]:
-    """Of the ports that are served. Most services have an empty rank."""
-    return {port_key(port): port.rank for port in sorted(ports, key=lambda one: one.rank) if port.is_served}
+    """Return the highest rank with which each port is served. Most services have an empty rank."""
+    return {port_key(port): port.rank for port in sorted(ports, key=lambda offered: offered.rank) if port.is_served}
 
 
 def _gates(
     offers: Iterable[OfferPorts], ranks: Mapping[PortKey, str], current: Collection[PortKey]
 ) -> dict[PortKey, list[Gate]]:
-    """The hosts with healthy replicas of these ranks behind each port. The `current` ports need no outdated ones."""
+    """Return the hosts that have healthy replicas of these ranks behind each port. For the `current` ports, outdated
+    hosts are left out."""
     found: dict[PortKey, list[Gate]] = {}
     for offer in offers:
         for port in _ports_of(offer):

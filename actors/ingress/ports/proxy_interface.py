@@ -20,7 +20,7 @@ from ..simulated_daemon import SimulatedDaemon
 PortKey = tuple[str, str, HostPort]
 """The cluster, the service, and the address of a published port."""
 ServiceRanks = Mapping[str, Mapping[str, str]]
-"""By cluster and service, see `Routing.service_ranks`."""
+"""The ranks by cluster and service, see `Routing.service_ranks`."""
 
 __all__ = [
     *("Backend", "PortKey", "PortStatus", "Proxy", "ProxyAway", "ProxyState", "PublishedPort", "SimulatedProxy"),
@@ -38,7 +38,7 @@ class Backend(Message, frozen=True, kw_only=True, order=True, gc=False):
 
 
 class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
-    """A port with mode `ingress`, and the replicas behind it: those that are healthy and will not be stopped.
+    """A port with mode `ingress`, and the healthy replicas behind it, except for any that will be stopped.
 
     Only the address of `port` matters, because replicas of different versions may be behind it.
     """
@@ -52,7 +52,7 @@ class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
     number: int = 0
     """For a port without a fixed number: the one that it has on other hosts. 0: choose one."""
     rank: str = ""
-    """That of the replicas that serve it, see `Routing.ranks` and `Routing.service_ranks`."""
+    """The rank of the replicas that serve it, see `Routing.ranks` and `Routing.service_ranks`."""
     versions: tuple[tuple[Backend, int, int], ...] = ()
     """Each backend with the number of its service, and its template."""
     is_cut_off: bool = False
@@ -107,7 +107,7 @@ class Proxy(Protocol):
     cipher_fault: str
     """Why it forwards datagrams without AES-SIV. Empty if it does not."""
     routes: dict[str, str]
-    """Set by the owner: the IP addresses to use in place of those of gates, both for connecting and for listening."""
+    """Set by the owner: the IP addresses to use in place of the gates' own, both for connecting and for listening."""
 
     def admit(self, host: str, port: int, hosts: tuple[str, ...]) -> None:
         """From the next `serve` on, accept clients that these other hosts forward, at this address of this host. Port
@@ -115,8 +115,8 @@ class Proxy(Protocol):
         ...
 
     def recall(self) -> str | None:
-        """The `notes` that an earlier start of this program has left with the proxy. Empty if its version leaves none,
-        and None if no proxy runs. Raises ProxyAway."""
+        """Return the `notes` that an earlier run of this program left with the proxy. The result is empty if that
+        version leaves no notes, and None if no proxy runs. Raises ProxyAway."""
         ...
 
     def serve(self, ports: tuple[PublishedPort, ...], is_complete: bool, notes: str = "") -> ProxyState:
@@ -127,17 +127,18 @@ class Proxy(Protocol):
         ...
 
     def poll(self) -> ProxyState:
-        """The current state. Raises ProxyAway."""
+        """Return the current state. Raises ProxyAway."""
         ...
 
     def traffic(self) -> Mapping[PortKey, dict[str, Any]]:
-        """What has passed through each TCP port, as `Traffic.view` in `programs/proxy/traffic.py`. `replicas` lists
-        the host, port, good answers and errors of each replica since the last call, and `paths` the host, the port and
-        the fields of each `PathCounts` (`rollouts/request_failures.py`). Raises ProxyAway."""
+        """Return what has passed through each TCP port, as `Traffic.view` in `programs/proxy/traffic.py`. `replicas`
+        lists the host, port, good answers and errors of each replica since the last call, and `paths` the host, the
+        port and the fields of each `PathCounts` (`rollouts/request_failures.py`). Raises ProxyAway."""
         ...
 
     def close(self) -> None:
-        """This program is ending. The proxy continues, unless nothing is stored and nothing could find it again."""
+        """Let go of the proxy, because this program is ending. It keeps running, unless nothing is stored and so
+        nothing could find it again."""
         ...
 
 
@@ -224,6 +225,6 @@ class PortsOpen(Message, frozen=True, kw_only=True, gc=False):
 
     ports: tuple[PortStatus, ...]
     served_here: tuple[int, ...] = ()
-    """The numbers of those with a healthy replica on this host."""
+    """The numbers of the ports with a healthy replica on this host."""
     pulse: int = 0
     """See `ProxyState`."""

@@ -43,7 +43,7 @@ from .proxy_interface import Backend, PortKey, PortStatus, ProxyAway, ProxyState
 _FOLDER = ".proxy"
 _EXIT_S = 5.0
 _LOAD = "import sys; sys.path.append(sys.argv[1]); from proxy.main import main"
-"""Only the package of the proxy. As a part of this one, it would import the whole program."""
+"""Imports the proxy as a package of its own. Importing it as a part of Raftyard would load the whole program."""
 _CODE = f"{_LOAD}; main(*sys.argv[2:])"
 OTHER_FAMILY = {"127.0.0.1": "::1", "0.0.0.0": "::", "::1": "127.0.0.1", "::": "0.0.0.0"}
 _Address = tuple[str, int, tuple[str, ...]]
@@ -80,9 +80,9 @@ class ProxyProcess:
         """Whether these are all ports, without any that were opened before a restart of this program."""
         self._wanted_gate: Gate | None = None
         self._private_key = ""
-        """That of the certificate of the gate."""
+        """The private key of the gate's certificate."""
         self._gate: Gate | None = None
-        """Where the proxy accepts clients from other hosts, in fact."""
+        """Where the proxy actually accepts clients from other hosts."""
         self._pulse = 0
         self.cipher_fault = ""
         self._admitted: tuple[str, ...] = ()
@@ -124,7 +124,7 @@ class ProxyProcess:
         self._ports, self._is_complete = ports, is_complete
         answer = self._serve(ports, is_complete)
         agreed = {port_key(port) for port in ports if port.number}
-        if self._numbers.forget_taken([one for one in self._statuses if port_key(one) not in agreed]):
+        if self._numbers.forget_taken([status for status in self._statuses if port_key(status) not in agreed]):
             answer = self._serve(ports, is_complete)
         return self._state(answer)
 
@@ -209,11 +209,9 @@ class ProxyProcess:
         return answer
 
     def _divided(self, ports: tuple[PublishedPort, ...]) -> dict[_Address, PortKey]:
-        """The service that gets an address which several request: the one that already has it, otherwise the first.
-
-        If hosts have chosen the same number for different services at the same time, all hosts decide for the same one
-        of them, and the other gets a new number.
-        """
+        """Decide which service gets an address that several request: the service that already has it, and otherwise the
+        first. If hosts have chosen the same number for different services at the same time, all hosts pick the same
+        winner, and the other service gets a new number."""
         wanted: dict[_Address, list[PublishedPort]] = {}
         for port in ports:
             wanted.setdefault(self._address(port), []).append(port)
@@ -233,7 +231,7 @@ class ProxyProcess:
         return _status(port, {"port": 0, "problem": problem})
 
     def _address(self, port: PublishedPort) -> _Address:
-        """A free port is not shared, so its key includes the service."""
+        """Return the address that a port requests. A free port is never shared, so its key includes the service."""
         number = self._number(port)
         where = self._hosts(port) if number else (port.cluster, port.service, repr(port.port))
         return port.port.protocol, number, where
@@ -242,14 +240,16 @@ class ProxyProcess:
         return port.port.published or port.number or self._numbers.get(port)
 
     def _hosts(self, port: PublishedPort) -> tuple[str, ...]:
-        """A port without an address listens on both address families, because `localhost` may refer to either."""
+        """Return the IP addresses on which a port listens. A port without an address uses both address families,
+        because `localhost` may refer to either."""
         if port.port.host_ip:
             return (port.port.host_ip,)
         other = OTHER_FAMILY.get(self._host)
         return (self._host,) if other is None else (self._host, other)
 
     def _for_containers(self, ports: Iterable[PublishedPort]) -> list[dict[str, Any]]:
-        """The ports that containers reach through this machine, as with Docker: those without their own address."""
+        """Request the ports that containers reach through this machine. As with Docker, these are the ports without an
+        address of their own."""
         gateway = self.gateway() if self._host in OTHER_FAMILY and self._host not in ("0.0.0.0", "::") else ""
         if not gateway:
             return []
@@ -260,8 +260,8 @@ class ProxyProcess:
         ]
 
     def _for_other_hosts(self, ports: Iterable[PublishedPort]) -> list[dict[str, Any]]:
-        """The withheld ports, at a free number. Hosts do not hand a port over at the same instant, so the gate has to
-        know both of its services."""
+        """Request the withheld ports, each at a free number. Hosts do not hand a port over at the same instant, so the
+        gate has to know both of its services."""
         withheld = [port for port in ports if port.is_withheld and self._admitted]
         return [self._question(port) | {"hosts": ("127.0.0.1",), "port": 0, "preferred": 0} for port in withheld]
 
@@ -297,7 +297,7 @@ class ProxyProcess:
     # -- the process --------------------------------------------------------------------------------------------------
 
     def _ask(self, question: dict[str, Any], sockets: list[socket.socket] | None = None) -> dict[str, Any]:
-        """Ask the proxy. One that hangs is ended, so that another one can replace it. Raises ProxyAway."""
+        """Ask the proxy. A proxy that hangs is ended, so that another one can replace it. Raises ProxyAway."""
         assert self._control is not None
         try:
             return self._control.ask(question, sockets)
@@ -310,7 +310,7 @@ class ProxyProcess:
             raise ProxyAway(f"the proxy has ended ({error})") from None
 
     def _reach(self, may_start: bool) -> bool:
-        """Whether there is a proxy, which was found or started. Raises ProxyAway."""
+        """Find the proxy or, with `may_start`, start one. Returns whether there is a proxy. Raises ProxyAway."""
         if self._control is not None:
             return True
         self._control = self._find()
@@ -354,18 +354,18 @@ class ProxyProcess:
         if self._encrypts():  # Earlier versions, and some with this one, cannot send their sockets.
             self._ask({"ask": "retire"}, sockets)
         sockets = sockets or take_listeners(self._control.pid, lambda: self._ask({"ask": "end"}))
-        sockets += open_remaining([one for one in needed if one[1]])
+        sockets += open_remaining([address for address in needed if address[1]])
         self.close()
         try:
-            self._control = self._start([one.fileno() for one in sockets])
+            self._control = self._start([listener.fileno() for listener in sockets])
         except OSError as error:
             raise ProxyAway(f"the proxy cannot be started: {error}") from None
         finally:
-            for one in sockets:
-                one.close()
+            for listener in sockets:
+                listener.close()
 
     def _find(self) -> _Control | None:
-        """The proxy that was started before this program restarted. One that hangs is ended."""
+        """Connect to the proxy that was started before this program restarted. If it hangs, it is ended."""
         if self._folder is None:
             return None
         try:
@@ -388,7 +388,7 @@ class ProxyProcess:
             return 0
 
     def _start(self, inherited: Sequence[int] = ()) -> _Control:
-        """`inherited` are the file descriptors of ports that are open already. Raises OSError."""
+        """Start a proxy. `inherited` are the file descriptors of ports that are open already. Raises OSError."""
         ours, its = socket.socketpair()
         folder = "" if self._folder is None else str(self._folder.path)
         with its:
@@ -435,8 +435,8 @@ class _Control:
         self.pid: int = hello["pid"]
 
     def ask(self, question: dict[str, Any], sockets: list[socket.socket] | None = None) -> dict[str, Any]:
-        """The answer to a request. `programs/proxy/control.py` contains both types. `sockets` receives those that
-        come with the answer."""
+        """Send a request, and return the answer. `programs/proxy/control.py` describes both. Any sockets that come with
+        the answer are added to `sockets`."""
         self._socket.send(json.dumps(question).encode() + b"\n")
         return self._read(sockets)
 
@@ -451,7 +451,7 @@ class _Control:
         return answer
 
     def close(self) -> None:
-        """Harmless for a proxy with a folder. Any other one ends."""
+        """Close the connection. A proxy with a folder keeps running; a proxy without one ends."""
         self._socket.close()
 
 
@@ -468,7 +468,7 @@ class _Numbers:
                 self._numbers = read_expendable(file, dict[str, int], if_lost=lost) or {}
 
     def get(self, port: PublishedPort) -> int:
-        """0 if it has none."""
+        """Return the stored number of a port, or 0 if it has none."""
         return self._numbers.get(_name(port), 0)
 
     def remember(self, statuses: tuple[PortStatus, ...]) -> None:
@@ -479,7 +479,8 @@ class _Numbers:
             self._write()
 
     def forget_taken(self, statuses: list[PortStatus]) -> bool:
-        """Whether some of them are now in use by another program, so that they have to be replaced."""
+        """Forget the numbers that another program now uses, so that they are replaced. Returns whether there were
+        any."""
         taken = [_name(port) for port in statuses if port.problem and not port.port.published]
         lost = [name for name in taken if name in self._numbers]
         for name in lost:
@@ -487,7 +488,7 @@ class _Numbers:
         return bool(lost)
 
     def _write(self) -> None:
-        """If the disk refuses this, the ports are served anyway, and the next change stores them."""
+        """Store the numbers. If the disk refuses, the ports are served anyway, and the next change stores them."""
         self._is_stored = False
         with suppress(OSError):
             if self._file is not None:

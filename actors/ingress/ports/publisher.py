@@ -78,7 +78,7 @@ _HEARD_S = 5.0
 _OUTDATED_S = 10.0
 """How long `ReplicasOutdated` counts. A node that starts again needs some time to catch up."""
 _UNTOUCHED_S = 60.0
-"""How long the ports of a proxy without notes stay as they are while the engines have not reported them."""
+"""If the proxy has no notes, how long its ports stay unchanged while waiting for the engines' reports."""
 
 
 class ServePorts(Message, frozen=True, kw_only=True, gc=False):
@@ -164,7 +164,7 @@ class PortPublisher(Actor):
         self._senders: dict[str, _Sender] = {}
         self._has_problem = False
         self._is_queued = False
-        """Whether a `_Tell` is on its way to itself."""
+        """Whether a `_Tell` is already in the mailbox."""
         self._timer: Timer | None = None
         self._hosts: HostTable | None = None
         """None while this process is the only host."""
@@ -186,7 +186,7 @@ class PortPublisher(Actor):
         self._outdated_until_s: dict[str, float] = {}
 
     def on_start(self) -> None:
-        """The Host then says which other hosts there are."""
+        """Recall the notes that were left with the proxy. The Host then says which other hosts there are."""
         self._knows_at_ns = self.context.now_ns() + ns_from_s(_HEARD_S)
         self._report_fault = self._proxy.report_fault = FaultReporter(self.context, "proxy").report
         # This is a part of its own, because a fault of the proxy counts against all its ports.
@@ -196,7 +196,8 @@ class PortPublisher(Actor):
         self.context.send(HOST, EngineStarted())
 
     def _recall(self, text: str | None) -> None:
-        """Without this, the first report of another host would replace all that the proxy knows about a port."""
+        """Continue from the proxy's notes. Without this, the first report of another host would replace all that the
+        proxy knows about a port."""
         if text is None:
             return
         try:
@@ -209,11 +210,11 @@ class PortPublisher(Actor):
             self._elsewhere.hear(host, offer, self.context.now_ns())
 
     def on_stop(self) -> None:
-        """The proxy continues without this program, if possible."""
+        """Leave the proxy running without this program, if possible."""
         self._proxy.close()
 
     def on_failure(self, kind: Any, error: Any, trace: Any) -> None:
-        """After a restart, this actor finds the proxy unchanged."""
+        """Let go of the proxy, so that this actor finds it unchanged after its restart."""
         self._proxy.close()
 
     def on_receive(self, message: Any) -> None:
@@ -246,7 +247,7 @@ class PortPublisher(Actor):
                 self.context.send(message.reply_to, answer)
 
     def _serve(self, message: ServePorts) -> None:
-        """Later messages in the mailbox are newer, so only the last one is sent."""
+        """Record an engine's ports. The mailbox may hold newer messages, so only the last one is sent to the proxy."""
         self._senders[message.reply_to] = _Sender(message)
         if self._knows_own():
             self._own_before = ()
@@ -307,7 +308,7 @@ class PortPublisher(Actor):
         return all(name in heard for name in (*self._senders, *self._engines))
 
     def _wanted(self) -> tuple[tuple[PublishedPort, ...], bool, tuple[str, ...]]:
-        """What the proxy should serve, whether these are all ports, and the other hosts."""
+        """Return what the proxy should serve, whether these are all ports, and the other hosts."""
         is_complete = self._knows_own()
         if self._hosts is None:
             return mark_withheld(self._own(), self._withheld()), is_complete, ()
@@ -323,7 +324,7 @@ class PortPublisher(Actor):
     # -- other hosts -----------------------------------------------------------------------------------------
 
     def _offer(self) -> None:
-        """Repeated, so that a lost message does not matter."""
+        """Tell the other hosts about the ports here. This is repeated, so that a lost message does not matter."""
         self._compare()
         self._tell_hosts()
         if self._hosts is not None and self._hosts.problems():
@@ -336,12 +337,13 @@ class PortPublisher(Actor):
         return offer_of(PORT_PUBLISHER, self._own(), self._state, outdated)
 
     def _compare(self) -> None:
-        """Other hosts, or the time, may have changed what the proxy should serve."""
+        """Queue an update if other hosts, or the passing of time, have changed what the proxy should serve."""
         if self._wanted() != self._served or (self._hosts and _routes(self._hosts) != self._proxy.routes):
             self._queue()
 
     def _tell_hosts(self) -> None:
-        """Only after the proxy has opened the ports: if several hosts share a machine, one with replicas gets them."""
+        """Send this host's offer to the others. This comes after the proxy has opened the ports, so that a host with
+        replicas gets them if several hosts share a machine."""
         if self._hosts is not None and self._hosts.others and self._knows_own():
             offer = self._own_offer()
             for host in self._hosts.others:
@@ -350,7 +352,7 @@ class PortPublisher(Actor):
     # -- the proxy -------------------------------------------------------------------------------------------
 
     def _traffic(self, cluster: str) -> list[dict[str, Any]]:
-        """Of the cluster's ports."""
+        """Return the traffic of a cluster's ports."""
         found = self._read_traffic()
         numbers = {port_key(port): port.number for port in self._state.ports}
         return [
@@ -407,7 +409,7 @@ class PortPublisher(Actor):
             self._tell()
 
     def _answer(self, state: ProxyState) -> None:
-        """Each engine is told about its own ports. The first one also reports which ports of other hosts cannot be
+        """Tell each engine about its own ports. The first engine also reports which ports of other hosts cannot be
         opened here."""
         self._state, self._rests_until_ns = state, 0
         self._judge_ports()
@@ -432,20 +434,25 @@ class PortPublisher(Actor):
             self._timer.cancel()
             self._timer = None
         if state.ports or state.leaving:
-            delay_s = _LEAVING_S if state.leaving else _RETRY_S if self._has_problem else _CHECK_S
+            if state.leaving:
+                delay_s = _LEAVING_S
+            elif self._has_problem:
+                delay_s = _RETRY_S
+            else:
+                delay_s = _CHECK_S
             self._timer = self.context.after_aligned(delay_s, _Poll())
 
 
 def _others(table: HostTable, *, is_neighbor: bool) -> tuple[str, ...]:
-    """The other hosts with the same address as this one, or those with another."""
+    """List the other hosts that share this host's address or, without `is_neighbor`, that have a different address."""
     assert table.own is not None, "only such tables are sent"
     own, _ = split(table.own.address)
-    others = [one for one in table.hosts.all if one.id != table.me]
-    return tuple([one.id for one in others if (split(one.address)[0] == own) == is_neighbor])
+    others = [host for host in table.hosts.all if host.id != table.me]
+    return tuple([host.id for host in others if (split(host.address)[0] == own) == is_neighbor])
 
 
 def _gate(table: HostTable) -> tuple[str, int]:
-    """Where to accept clients from other hosts: at the port before the one for messages. Hosts that share an address
+    """Return where to accept clients from other hosts: one below the port for messages. Hosts that share an address
     use free ports, because that one may belong to another of them."""
     assert table.own is not None, "only such tables are sent"
     host, port = split(table.own.address)
@@ -462,7 +469,7 @@ def _routes(table: HostTable) -> dict[str, str]:
 
 
 def _joined(said: list[ServePorts]) -> tuple[PublishedPort, ...]:
-    """While a service changes from containers to processes, it has replicas in two engines."""
+    """Merge the ports of all engines. While a service changes from containers to processes, it has replicas in two."""
     joined: dict[PortKey, PublishedPort] = {}
     for port in (port for serve in said for port in serve.ports):
         before = joined.get(port_key(port))

@@ -13,7 +13,7 @@ from ...rollouts.request_failures import OLDEST_S, PathCounts
 from .proxy_interface import PortKey, PublishedPort, port_key
 
 MAX_PATHS = 64
-"""Of each replica, in a report."""
+"""How many paths of each replica a report includes."""
 REPORT_S = 5.0
 """How long a report stays the same, because each change is sent to the engines."""
 LASTS_S = 5.0
@@ -38,7 +38,8 @@ class ReplicaPaths(Message, frozen=True, kw_only=True, gc=False):
 
 
 class PathHistories:
-    """The counts of the replicas that get clients. They end with their replica, whose address another may take."""
+    """The counts of the replicas that get clients. A replica's counts are dropped with it, because another replica may
+    take its address."""
 
     def __init__(self) -> None:
         self._known: dict[_Replica, ReplicaPaths] = {}
@@ -103,8 +104,8 @@ def _sum_up(replica: ReplicaPaths, history: _History) -> ReplicaPaths:
 
 
 def _keeps_failing(failed_s: list[float], answered_s: list[float]) -> bool:
-    """Check that failures are neither over, nor the rare exception. The proxy only records the paths of some good
-    answers, so this compares the samples that had either, rather than the requests."""
+    """Check that failures are still occurring, and are not a rare exception. The proxy only records the paths of some
+    good answers, so this compares the samples that had either, rather than the requests."""
     if answered_s and answered_s[-1] - failed_s[-1] >= RECOVERS_S:
         return False
     return 2 * len(failed_s) >= sum(at_s >= failed_s[0] for at_s in answered_s)

@@ -29,7 +29,7 @@ _History = deque[tuple[float, Sample]]
 
 
 class FailingPort(Message, frozen=True, kw_only=True, gc=False):
-    """Of the last `requests` to a published port, so many got a server error, no answer, or no replica."""
+    """A port that fails: how many of its last `requests` got a server error, no answer, or no replica."""
 
     cluster: str
     service: str
@@ -124,7 +124,8 @@ class RequestSamples:
         return self._serving.get(replica) or self._left.get(replica, (0.0, None))[1]
 
     def _record_replicas(self, key: PortKey, view: dict[str, Any], now_s: float) -> None:
-        """Add up the replicas of each version. Other addresses are those of hosts, which count for themselves."""
+        """Add up the counts of each version's replicas. Any other address belongs to another host, which counts for
+        itself."""
         good: Counter[Version] = Counter()
         errors: Counter[Version] = Counter()
         paths: defaultdict[Version, list[PathCounts]] = defaultdict(list)

@@ -27,8 +27,8 @@ def published_ports(
     ranks: Mapping[str, str],
     service_ranks: ServiceRanks,
 ) -> tuple[PublishedPort, ...]:
-    """The ports with mode `ingress` of these replicas. A replica that is not healthy (None) has its port, but does
-    not serve it. `Runtime` explains the ranks."""
+    """Return the ports with mode `ingress` of these replicas. A replica that is not healthy (None) has its port, but
+    does not serve it. `Runtime` explains the ranks."""
     found: dict[tuple[str, str, HostPort], list[tuple[Backend, int, int]]] = {}
     primaries: dict[tuple[str, str], str] = {}
     cut_off: set[tuple[str, str]] = set()
@@ -87,28 +87,31 @@ class ServingReplicas:
         is_complete: bool,
         withheld: tuple[PortKey, ...] = (),
     ) -> int | None:
-        """The number of the next message, or None if the proxy is up to date."""
+        """Record the ports, and return the number of the message to send, or None if the proxy is up to date."""
         if (ports, ranks, is_complete, withheld) != (self._ports, self._ranks, self._is_complete, self._withheld):
             self._ref += 1
             self._ports, self._ranks, self._is_complete, self._withheld = ports, ranks, is_complete, withheld
         elif self._confirmed == self._ref:
             return None
         for port in ports:
-            self._named |= dict.fromkeys([(one.host, one.port) for one in port.backends], self._ref)
+            self._named |= dict.fromkeys([(backend.host, backend.port) for backend in port.backends], self._ref)
         return self._ref
 
     def confirmed(self, ref: int, leaving: tuple[Backend, ...]) -> None:
-        """The proxy has applied the message with this number. These replicas still answer a request."""
+        """Record that the proxy has applied the message with this number. The `leaving` replicas still answer a
+        request."""
         self._confirmed = max(self._confirmed, ref)
         self._is_known = self._is_known or (ref == self._ref and self._is_complete)
-        self._leaving = tuple([(one.host, one.port) for one in leaving])
+        self._leaving = tuple([(backend.host, backend.port) for backend in leaving])
         self._named = {address: named for address, named in self._named.items() if named >= ref}
 
     def may_stop(self, seen: ObservedReplica, now_ns: int) -> bool:
         """Whether a replica gets no new clients and has answered all requests. True after the maximum delay in any
         case."""
         addresses = [(seen.address, port) for _, port in seen.ports]
-        is_free = self._is_known and not any(one in self._named or one in self._leaving for one in addresses)
+        is_free = self._is_known and not any(
+            address in self._named or address in self._leaving for address in addresses
+        )
         if addresses and not is_free:
             since_ns = self._waiting.setdefault(seen.id, now_ns)
             if now_ns - since_ns < ns_from_s(PATIENCE_S if self._is_known else PATIENCE_UNKNOWN_S):

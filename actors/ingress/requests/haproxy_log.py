@@ -15,7 +15,7 @@ from ..daemon import DaemonFolder, detach, spawn
 
 FOLDER = "requests"
 MAX_PATH_BYTES = 1_000
-"""In hex, a whole line stays below 4 KiB, which a pipe takes at once or not at all."""
+"""The limit for a logged path. Even in hex, a whole line then stays below 4 KiB, which a pipe writes atomically."""
 _PIPE = "pipe"
 
 
@@ -98,7 +98,7 @@ class LogWriter:
         return False
 
     def close(self) -> None:
-        """This program is ending. The process continues for as long as HAProxy does."""
+        """Let go of the process, because this program is ending. It keeps running for as long as HAProxy does."""
         if self._process is not None:
             detach(self._process)
             self._process = None

@@ -12,7 +12,7 @@ from .reading import read_counts, read_page
 
 
 class RequestReader(Actor):
-    """`folder` is None if the log is turned off."""
+    """Searches the request log in `folder`, which is None if the log is turned off."""
 
     dedicated_thread = True
 

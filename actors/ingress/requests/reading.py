@@ -149,7 +149,7 @@ def _select_files(files: list[Path], after_us: int, until_us: int) -> list[Path]
 
 
 def _read_lines(file: BinaryIO, start: int, stop: int) -> bytes:
-    """Read without a last line that is still being written."""
+    """Read a range of a file, except for a last line that is still being written."""
     file.seek(start)
     data = file.read(stop - start)
     return data[: data.rfind(b"\n") + 1]
@@ -167,7 +167,7 @@ def _find_line(file: BinaryIO, after_us: int) -> int:
 
 
 def _next_line(file: BinaryIO, place: int) -> int:
-    """Return where the first line begins that does not begin before this place."""
+    """Return the offset of the first line that begins at or after this offset."""
     if not place:
         return 0
     file.seek(place - 1)
@@ -175,7 +175,7 @@ def _next_line(file: BinaryIO, place: int) -> int:
 
 
 def _time_us(line: bytes) -> int:
-    """0 for the remains of a power cut."""
+    """Return the time of a line, or 0 for a line that a power cut has damaged."""
     digits = line[:19].partition(b" ")[0]
     return int(digits) if digits.isdigit() else 0
 
