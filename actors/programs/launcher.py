@@ -12,7 +12,8 @@ import sys
 
 
 def owner_of(user: str) -> tuple[int, int]:
-    """The IDs for `name`, `name:group`, `uid` or `uid:gid`. Raises KeyError for unknown names."""
+    """Look up the user ID and the group ID for `name`, `name:group`, `uid` or `uid:gid`. Raises KeyError for unknown
+    names."""
     import grp
     import pwd
 

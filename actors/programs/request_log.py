@@ -118,7 +118,8 @@ class Writer:
             numbers[2 + bisect_left(BOUNDS_MS, took_ms, hi=len(BOUNDS_MS) - 1)] += 1
 
     def _next_time(self, logged_us: int) -> int:
-        """Readers continue after a time, so no two lines have the same, although HAProxy has several threads."""
+        """Return a unique time for the next line. Readers continue after a time, so no two lines may have the same one,
+        although HAProxy has several threads."""
         if logged_us < self._last_us - _CLOCK_STEP_US:
             self._path, self._last_us = "", 0
         self._last_us = max(logged_us, self._last_us + 1)

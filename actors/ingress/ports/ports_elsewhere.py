@@ -35,14 +35,8 @@ def offer_of(
         )
         for port in ports
     ]
-    fixed = tuple(
-        [
-            offered_port
-            for offered_port in offered
-            if offered_port.port.published and offered_port.port.protocol == "tcp"
-        ]
-    )
-    more = tuple([offered_port for offered_port in offered if offered_port not in fixed])
+    fixed = tuple([entry for entry in offered if entry.port.published and entry.port.protocol == "tcp"])
+    more = tuple([entry for entry in offered if entry not in fixed])
     return OfferPorts(reply_to=reply_to, ports=fixed, gate=state.gate, more=more)
 
 

@@ -1,9 +1,9 @@
 """The program in the connector. It outlives Raftyard, and connects networks without it.
 
-It joins each network of this host to those with the same number on other hosts, through VXLAN, answers DNS requests
-for the replicas in them, and forwards the addresses of services to replicas.
-It uses only the standard library, because it runs with the Python of the machine. It avoids large modules such as
-`pathlib`, `shutil` and `logging`, because every host runs it.
+It joins each network of this host to the networks with the same number on other hosts, through VXLAN, answers DNS
+requests for the replicas in them, and forwards the addresses of services to replicas. It uses only the standard
+library, because it runs with the Python of the machine. It avoids large modules such as `pathlib`, `shutil` and
+`logging`, because every host runs it.
 
     replicas ── the engine's bridge ── [port ── bridge ── VXLAN ── WireGuard] ── other hosts      [ ]: this container
 

@@ -1,4 +1,5 @@
-"""Follows `wanted.json` forever: `python -m connector WANTED ADDRESSES`. The second file is its own."""
+"""Follows `wanted.json` forever: `python -m connector WANTED ADDRESSES`. The connector itself writes the second
+file."""
 
 from __future__ import annotations
 
@@ -63,7 +64,8 @@ class Connector:
         return {**problems, **hosts, **faults}
 
     def follow(self, wanted: dict[str, Any], *, is_inherited: bool) -> float:
-        """Returns when to call it again if there is no news. `is_inherited`: `wanted` is older than this process."""
+        """Apply `wanted`, and return when to call this again if there is no news. `is_inherited` says that `wanted` is
+        older than this process."""
         self._turned_s = now_s = time.monotonic()
         self._begin_s = self._begin_s or now_s
         is_new, is_due = self._probed is not wanted, now_s >= self._probe_s
@@ -81,7 +83,7 @@ class Connector:
         self._wireguard.misses_hosts = bool(missed)
         knows_all = heard.keys() >= wanted["hosts"].keys() or now_s - self._begin_s > GONE_S
         is_complete = knows_all or now_s - self._begin_s > _FIRST_REPORTS_S
-        out_of_reach = self.others.out_of_reach({*missed, *(host for host, one in heard.items() if one.is_deaf)})
+        out_of_reach = self.others.out_of_reach({*missed, *(host for host, report in heard.items() if report.is_deaf)})
         # An engine also starts the connector on a booted snapshot, which would take the traffic of its original. Only
         # Raftyard writes `wanted` and starts replicas, and it refuses to run on a copy.
         may_call = not is_inherited or self._probes.has_answer
@@ -93,7 +95,10 @@ class Connector:
             self._connect(wanted, heard, may_call=may_call)
             elsewhere = replicas_in(heard.values())
             self._cut_off = find_cut_off_networks(self._here, elsewhere, out_of_reach) if out_of_reach else []
-            here = [one | {"cut_off": True} if one["at"].keys() & self._cut_off else one for one in self._here]
+            here = [
+                replica | {"cut_off": True} if replica["at"].keys() & self._cut_off else replica
+                for replica in self._here
+            ]
             here.append(_itself(wanted))
             self._balance(wanted, members(here, elsewhere), addresses_in(heard.values()), knows_all=knows_all)
             self.others.tell(wanted["me"], here, self._served)
@@ -121,13 +126,16 @@ class Connector:
                     self._links.connect(wanted)
                     self.others.open(wanted["me"])
             if wanted["mode"] != "local":
-                self._links.reach(wanted, {host: one.replicas for host, one in heard.items() if not one.is_silent})
+                self._links.reach(
+                    wanted, {host: report.replicas for host, report in heard.items() if not report.is_silent}
+                )
             self._problem, self._connected = "", plan
         except OSError as error:
             self._problem, self._again_s = str(error), time.monotonic() + _AGAIN_S
 
     def _balance(self, wanted: dict[str, Any], found: list[Member], others: Addresses, *, knows_all: bool) -> None:
-        """Services that get no address are found at those of their replicas."""
+        """Give the services their addresses, and forward these to replicas. The name of a service that gets no address
+        leads directly to its replicas."""
         try:
             self._balancer.serve(wanted["networks"].values(), found, others, knows_all=knows_all)
         except OSError as error:
@@ -135,21 +143,25 @@ class Connector:
             self._again_s = time.monotonic() + _AGAIN_S
             return
         self._served, self._again_s = self._balancer.addresses, min(self._again_s, self._balancer.again_s)
-        without = {one.service.network for one in found if not one.is_direct and one.service not in self._served}
-        full = ", ".join(name for name, one in wanted["networks"].items() if str(one["number"]) in without)
+        without = {
+            member.service.network for member in found if not member.is_direct and member.service not in self._served
+        }
+        full = ", ".join(name for name, network in wanted["networks"].items() if str(network["number"]) in without)
         self._no_addresses = full and f"the subnet of {full} has no room for them. Use a larger one"
 
 
 def _itself(wanted: dict[str, Any]) -> Replica:
-    """Replicas on other hosts answer the connections that this connector forwards, so they have to reach it, too."""
-    own = {str(one["number"]): one["address"].partition("/")[0] for one in wanted["networks"].values()}
+    """Describe this connector as a replica. Replicas on other hosts answer the connections that it forwards, so they
+    have to reach it, too."""
+    own = {str(network["number"]): network["address"].partition("/")[0] for network in wanted["networks"].values()}
     at = {network: [address, own_mac(address)] for network, address in own.items()}
     ranks = {network: known for network, known in wanted.get("ranks", {}).items() if network in own}
     return {"at": at, "healthy": False, "ranks": ranks}
 
 
 def main(file: str, addresses: str) -> None:
-    """`wanted.json` is missing until Raftyard knows what to connect. Raftyard reads the last line of the log."""
+    """Run the connector. `wanted.json` is missing until Raftyard knows what to connect. Raftyard reads the connector's
+    report from the last line of its log."""
     folder = os.path.dirname(os.path.abspath(file))
     connector = Connector(addresses, has_flows=import_flows(os.path.join(folder, FLOWS_FILE)))
     dns, requests, text = DnsServer(connector.names, connector.resolvers), listen_udp(), b""
@@ -175,8 +187,8 @@ def main(file: str, addresses: str) -> None:
 
 
 def _read(file: str, known: bytes) -> tuple[bytes, dict[str, Any]] | None:
-    """The text of the file and its meaning, if that is news. An engine on another machine does not write it all at
-    once."""
+    """Return the text of the file and its parsed content, or None if there is no news. The file may be incomplete,
+    because an engine on another machine does not write it all at once."""
     try:
         with open(file, "rb") as opened:
             text = opened.read()

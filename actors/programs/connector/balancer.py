@@ -36,7 +36,7 @@ add rule ip raftyard unserved iifname "{OWN}*" ct state invalid drop
 add rule ip raftyard destination tcp flags & (syn | ack) != syn accept
 """
 """Bridges only pass packets on, so these are not tracked. Invalid packets are not translated, and the kernel would
-answer them with a reset. It should do just that for packets of connections that it has forgotten."""
+answer them with a reset. That reset is only wanted for connections that the kernel has forgotten."""
 
 
 class Targets(NamedTuple):
@@ -51,8 +51,8 @@ class Targets(NamedTuple):
 
 
 class Balancer:
-    """What was configured so far. `file` stores the addresses. `has_flows`: the kernel already forwards connections
-    that a predecessor has handed over."""
+    """Maintains the forwarding rules, and remembers what it has configured. `file` stores the addresses. `has_flows`:
+    the kernel already forwards connections that a predecessor has handed over."""
 
     def __init__(self, file: str, *, has_flows: bool = False) -> None:
         self.addresses = load(file)
@@ -69,7 +69,7 @@ class Balancer:
 
     @property
     def again_s(self) -> float:
-        """When `serve` has to be called again, even if nothing changes."""
+        """Return when `serve` has to be called again, even if nothing changes."""
         return min(self._holds_until_s, self._resets.next_s)
 
     def check_rules(self) -> bool:
@@ -93,27 +93,29 @@ class Balancer:
             self.addresses = addresses
             store(self._file, addresses)
         links = {name: index for index, name in socket.if_nameindex()}
-        own = {number: one["address"] for number, one in by_number.items() if own_link(number) in links}
+        own = {number: network["address"] for number, network in by_number.items() if own_link(number) in links}
         served = {service: address for service, address in addresses.items() if service.network in own}
         targets = _targets(served, found)
         if not knows_all:
             self._empty_since_s.clear()
         held = self._held(targets)
-        waiting = [at for at, one in targets.items() if one.lacks_primary and (one.chosen or at in held)]
+        waiting = [at for at, target in targets.items() if target.lacks_primary and (target.chosen or at in held)]
         self._waiting.watch({at: own_link(service.network) for service, at in served.items() if at in waiting})
         rules = _rules(own, served, targets, held)
         if rules != self._rules:
             run("nft", "-f", "-", text=rules)
             self._rules, self._generation = rules, _read_generation()
-        self._route({(at, link, links[link]) for one, at in served.items() for link in [own_link(one.network)]})
-        moved = [at for at, one in targets.items() if one.chosen not in ([], self._targets.get(at, one).chosen)]
+        self._route({(at, link, links[link]) for service, at in served.items() for link in [own_link(service.network)]})
+        moved = [
+            at for at, target in targets.items() if target.chosen not in ([], self._targets.get(at, target).chosen)
+        ]
         self._end_flows(targets, knows_all=knows_all)
         for at in moved:
             self._waiting.connect(at)
         self._waiting.keep(waiting)
 
     def _held(self, targets: Mapping[str, Targets]) -> list[str]:
-        """The addresses of services that have only just lost their replicas."""
+        """List the addresses of services that have only just lost their replicas."""
         now_s = time.monotonic()
         self._empty_since_s = {
             at: self._empty_since_s.get(at, now_s) for at, replicas in targets.items() if not replicas.chosen
@@ -136,7 +138,7 @@ class Balancer:
         self._routes = routes
 
     def _end_flows(self, targets: dict[str, Targets], *, knows_all: bool) -> None:
-        """Reset the connections to replicas that are gone, and move clients away from those that are not fit."""
+        """Reset the connections to replicas that are gone, and move clients away from replicas that are not fit."""
         nobody = Targets([], [], [])
         changes = [(before, targets.get(at, nobody)) for at, before in self._targets.items()]
         ended = []
@@ -158,31 +160,33 @@ class Balancer:
 
 
 def _targets(addresses: Addresses, found: list[Member]) -> dict[str, Targets]:
-    """By the address of the service."""
+    """Return the targets of each service, by the service's address."""
     by_service: dict[Service, list[Member]] = {service: [] for service in addresses}
-    for one in found:
-        by_service.get(one.service, []).append(one)
+    for member in found:
+        by_service.get(member.service, []).append(member)
     return {addresses[service]: targets_among(own) for service, own in by_service.items()}
 
 
 def targets_among(replicas: list[Member]) -> Targets:
-    """Those of one service."""
-    chosen, has_standbys = nearest(replicas), any(one.rank is not None for one in replicas)
+    """Sort the replicas of one service by the traffic that they may get."""
+    chosen = nearest(replicas)
+    has_standbys = any(member.rank is not None for member in replicas)
     return Targets(
         chosen=_addresses(chosen),
         fit=_addresses(fittest(replicas)),
-        alive=_addresses([one for one in replicas if not one.is_standby]),
+        alive=_addresses([member for member in replicas if not member.is_standby]),
         has_standbys=has_standbys,
-        lacks_primary=has_standbys and all(one.replica.get("silent") for one in chosen),
+        lacks_primary=has_standbys and all(member.replica.get("silent") for member in chosen),
     )
 
 
 def _addresses(found: list[Member]) -> list[str]:
-    return sorted({one.address for one in found})
+    return sorted({member.address for member in found})
 
 
 def _rules(own: Mapping[str, str], addresses: Addresses, targets: Mapping[str, Targets], held: list[str]) -> str:
-    """For nft, which applies them all at once. `own` are the addresses of the connector, by network."""
+    """Return the rules as a script for nft, which applies them atomically. `own` are the addresses of the connector, by
+    network."""
     rules = []
     for network, address in own.items():
         link = f'"{own_link(network)}"'
@@ -213,8 +217,9 @@ def _read_generation() -> bytes:
 
 
 def _enable_forwarding(link: int) -> None:
-    """Only for this link, and only once the rules keep its packets in their network. Containers cannot write to
-    /proc/sys. The numbers are those of linux/rtnetlink.h, linux/if_link.h and linux/ip.h."""
+    """Enable forwarding for this link only. Call this once the rules keep its packets in their network. It uses
+    netlink, because containers cannot write to /proc/sys. The constants come from linux/rtnetlink.h, linux/if_link.h
+    and linux/ip.h."""
     set_link, by_family, settings, forwarding = 19, 26, 1, 1
     enabled = netlink.nested(settings, netlink.attribute(forwarding, struct.pack("=I", 1)))
     body = struct.pack("=4xi8x", link) + netlink.nested(by_family, netlink.nested(socket.AF_INET, enabled))

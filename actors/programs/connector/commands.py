@@ -7,7 +7,7 @@ import subprocess
 
 
 def run(*words: str, text: str = "") -> str:
-    """What the command prints. Raises OSError."""
+    """Run a command, and return its output. Raises OSError."""
     ran = subprocess.run(words, input=text, capture_output=True, text=True, check=False)
     if ran.returncode:
         raise OSError(f"{' '.join(words)}: {ran.stderr.strip()}")
@@ -19,6 +19,6 @@ def is_installed(program: str) -> bool:
 
 
 def ip(*commands: str) -> None:
-    """Several commands of `ip` at once."""
+    """Run several commands of `ip` in one batch."""
     if commands:
         run("ip", "-batch", "-", text="\n".join(commands))

@@ -17,13 +17,14 @@ from .resolvers import Resolvers
 from .workers import Workers
 
 MAX_FORWARDS, MAX_WAITING_REQUESTS = 32, 512
-"""The requests that other servers get at a time, and those that wait for this. Further ones fail at once."""
+"""How many requests are forwarded to other servers at a time, and how many may wait for their turn. Further requests
+fail at once."""
 _A = 1
 _KEEP_S = 1
 _NO_ERROR, _SERVER_FAILURE, _NO_SUCH_NAME = 0, 2, 3
 _PATIENCE_S = 4.0
 _PACKET_BYTES = 512
-"""Clients ask for a longer response again over TCP."""
+"""The size limit of a response over UDP. If the response is longer, clients ask again over TCP."""
 _RECORD_BYTES = 16
 _TRUNCATED = 0x200
 _ROOT_SERVERS = struct.pack(">5HB2H", 0x100, 1, 0, 0, 0, 0, 2, 1)
@@ -40,7 +41,9 @@ def answer_locally(query: bytes, client: str, names: Names, most_bytes: int = _P
     addresses, servers = names.find(client, name)
     if addresses is None:
         return servers or _response(query, _SERVER_FAILURE)
-    addresses, most = addresses if kind == _A else [], (most_bytes - end - 4) // _RECORD_BYTES
+    if kind != _A:
+        addresses = []
+    most = (most_bytes - end - 4) // _RECORD_BYTES
     return _response(query, _TRUNCATED if len(addresses) > most else _NO_ERROR, addresses[:most])
 
 
@@ -59,7 +62,7 @@ def forward(query: bytes, servers: tuple[str, ...], names: Names, ask: Ask) -> b
 
 
 def _question(query: bytes) -> tuple[str, int]:
-    """The name in lower case, and where it ends."""
+    """Return the name that a request asks for, in lower case, and the offset at which it ends."""
     labels, at = [], 12
     while length := query[at]:
         labels.append(query[at + 1 : at + 1 + length].decode("latin-1").lower())
@@ -70,13 +73,13 @@ def _question(query: bytes) -> tuple[str, int]:
 def _response(query: bytes, code: int, addresses: Sequence[str] = ()) -> bytes:
     end = _question(query)[1] + 4
     flags = 0x8180 | code  # a response; recursion was desired and is available
-    name = 0xC00C  # that of the question
-    records = [struct.pack(">3HIH", name, _A, 1, _KEEP_S, 4) + socket.inet_aton(one) for one in addresses]
+    name = 0xC00C  # a pointer to the name in the question
+    records = [struct.pack(">3HIH", name, _A, 1, _KEEP_S, 4) + socket.inet_aton(address) for address in addresses]
     return query[:2] + struct.pack(">5H", flags, 1, len(records), 0, 0) + query[12:end] + b"".join(records)
 
 
 def _addresses_in(response: bytes) -> Iterator[str]:
-    """The IPv4 addresses among the answers."""
+    """Yield the IPv4 addresses among the answers of a response."""
     at = _question(response)[1] + 4
     for _ in range(struct.unpack_from(">H", response, 6)[0]):
         while response[at] and response[at] < 0xC0:
@@ -107,14 +110,14 @@ def _ask_tcp(query: bytes, server: str) -> bytes:
 
 
 def _read_message(connection: socket.socket) -> bytes:
-    """Over TCP, a message begins with its length. Empty at the end of the connection."""
+    """Read a message over TCP, where it begins with its length. Returns no bytes at the end of the connection."""
     with connection.makefile("rb") as stream:
         begin = stream.read(2)
         return stream.read(struct.unpack(">H", begin)[0]) if len(begin) == 2 else b""
 
 
 def _is_answer(response: bytes) -> bool:
-    """An engine reports a failure if the servers of its machine are silent."""
+    """Check that a response is not a server failure, which an engine reports if its machine's servers are silent."""
     return len(response) > 3 and response[3] & 0xF != _SERVER_FAILURE
 
 
@@ -127,15 +130,15 @@ def probe_server(server: str) -> bool:
 
 
 def listen_udp() -> socket.socket:
-    """From now on, requests wait instead of being refused."""
+    """Open the UDP port, so that requests wait from now on instead of being refused."""
     server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     server.bind(("", DNS_PORT))
     return server
 
 
 class DnsServer:
-    """Forwarded requests have threads of their own, so a silent resolver does not delay the names of replicas. The
-    workers ignore errors: those of a message that is no DNS request, and of a client that no longer waits."""
+    """Answers DNS requests. Forwarded requests have threads of their own, so a silent resolver does not delay the names
+    of replicas. The workers ignore errors, which come from malformed requests and from clients that no longer wait."""
 
     def __init__(self, names: Names, resolvers: Resolvers) -> None:
         self._names, self._resolvers = names, resolvers
@@ -157,8 +160,8 @@ class DnsServer:
                 send(client, _response(query, _NO_ERROR))
 
     def serve_tcp(self) -> None:
-        """For responses that are too long for a packet. One request per connection, which closes with its last
-        reference."""
+        """Answer over TCP, for responses that are too long for a packet. Each connection carries one request, and
+        closes when its last reference is dropped."""
 
         def respond(connection: socket.socket, client: str) -> None:
             def send(response: bytes) -> None:

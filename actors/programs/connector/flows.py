@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from .netlink import CREATE, DUMP, NETFILTER, attribute, attributes, nested, request
 
-# The numbers are those of linux/netfilter/nfnetlink_conntrack.h.
+# The constants come from linux/netfilter/nfnetlink_conntrack.h.
 _NEW, _GET, _DELETE = 0x100, 0x101, 0x102
 _IPV4 = struct.pack("4B", socket.AF_INET, 0, 0, 0)
 _ORIGINAL, _REPLY, _PROTOCOL_INFO, _NEW_SOURCE, _TIMEOUT, _NEW_DESTINATION = 1, 2, 4, 6, 7, 13
@@ -28,7 +28,7 @@ _OPEN_S, _CLOSING_S = 432_000, 120
 
 class Flow(NamedTuple):
     """A connection to the address of a `service`, which leads to a `replica`. `key` identifies it in the kernel.
-    `state` is that of TCP, or None for other protocols. `reply` has the addresses and ports of the answers."""
+    `state` is its TCP state, or None for other protocols. `reply` has the addresses and ports of the answers."""
 
     service: str
     replica: str
@@ -57,7 +57,7 @@ class Flow(NamedTuple):
 
 
 def forwarded() -> list[Flow]:
-    """All connections whose destination is translated."""
+    """List all connections whose destination is translated."""
     flows = []
     for body in request(NETFILTER, _GET, _IPV4, DUMP):
         entry = attributes(body[len(_IPV4) :])
@@ -70,14 +70,14 @@ def forwarded() -> list[Flow]:
 
 
 def forget(flow: Flow) -> None:
-    """Its next packet is treated like the first one of a new connection."""
+    """Make the kernel forget a connection, so that its next packet is treated as the start of a new one."""
     with suppress(FileNotFoundError):  # It has just ended.
         request(NETFILTER, _DELETE, _IPV4 + nested(_ORIGINAL, flow.key))
 
 
 def restore(key: bytes, reply: bytes, state: int) -> None:
-    """Make the kernel forward a TCP connection that began in another network namespace. One that was just being opened
-    may be established by now. Raises OSError."""
+    """Make the kernel forward a TCP connection that began in another network namespace. A connection that was just
+    being opened may be established by now. Raises OSError."""
     tcp = attribute(_TCP_STATE, bytes([max(state, _ESTABLISHED)]))
     tcp += b"".join(attribute(direction, _ANY_SEQUENCE_NUMBER) for direction in _TCP_FLAGS)
     entry = (
@@ -128,7 +128,7 @@ def _address(direction: bytes, end: int) -> str:
 
 
 def with_checksum(ends: bytes, segment: bytes) -> bytes:
-    """A segment of TCP with its checksum (RFC 1071). `ends` are the addresses of its source and its destination."""
+    """Add the checksum to a TCP segment (RFC 1071). `ends` are the addresses of its source and its destination."""
     before, after = segment[:16], segment[18:]
     summed = ends + struct.pack(">2H", socket.IPPROTO_TCP, len(segment)) + before + after + bytes(len(segment) % 2)
     return before + struct.pack(">H", -int.from_bytes(summed, "big") % 0xFFFF) + after

@@ -10,12 +10,12 @@ from collections.abc import Callable
 from threading import Thread
 
 _POLL_S = 0.05
-"""For kernels without dnotify."""
+"""The polling interval on kernels without dnotify."""
 
 
 def watch(folder: str, changed: Callable[[], None]) -> None:
-    """Call `changed` whenever a file may have been written. Other threads must be started later: they inherit that
-    the kernel's signal is blocked, which would end the process."""
+    """Call `changed` whenever a file may have been written. Call this before starting any other thread: it blocks the
+    kernel's signal, and only later threads inherit that mask. In any other thread, the signal would end the process."""
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGIO})
     try:
         events = fcntl.DN_CREATE | fcntl.DN_MODIFY | fcntl.DN_RENAME | fcntl.DN_MULTISHOT

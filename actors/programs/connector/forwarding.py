@@ -16,7 +16,8 @@ _MAX_MISSED = 3
 
 
 class Forwarding:
-    """Some engines never forward such a datagram, so only a probe that has worked can fail."""
+    """Probes whether packets are forwarded. Some engines never forward such a datagram, so a probe only counts as
+    failed after an earlier one has worked."""
 
     def __init__(self) -> None:
         self._sender = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, 0)
@@ -36,7 +37,8 @@ class Forwarding:
         return self._has_worked and self._missed >= _MAX_MISSED
 
     def send_probe(self) -> None:
-        """The datagram usually returns before the call does. One that is late counts for the next probe."""
+        """Send the datagram, which usually returns before this call does. If it is late, it counts for the next
+        probe."""
         self._missed += 1
         with suppress(OSError):
             if self._probe is None or self._missed > 1:
@@ -49,7 +51,7 @@ class Forwarding:
                 self._has_worked, self._missed = True, 0
 
     def _prepare_probe(self) -> tuple[bytes, tuple[str, int, int, int, bytes]] | None:
-        """None: there is no gateway, or it has not answered yet."""
+        """Build the probe. Returns None if there is no gateway, or if the gateway has not answered yet."""
         routes = [row for row in _read_table("route") if row[1] == row[7] == "00000000"]
         if not routes:
             return None
@@ -69,8 +71,8 @@ def _read_table(name: str) -> list[list[str]]:
 
 
 def _make_datagram(own: bytes, port: int) -> bytes:
-    """Build an empty one (RFC 768, RFC 791). It comes from the next address, because the kernel drops packets that
-    arrive from its own."""
+    """Build an empty datagram (RFC 768, RFC 791). Its source is the address after the connector's, because the kernel
+    drops packets that arrive from its own address."""
     source = (int.from_bytes(own, "big") + 1).to_bytes(4, "big")
     before, after = struct.pack(">2B3H2B", 0x45, 0, 28, 0, 0, 64, socket.IPPROTO_UDP), source + own
     checksum = struct.pack(">H", -int.from_bytes(before + after, "big") % 0xFFFF)

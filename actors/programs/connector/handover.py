@@ -17,7 +17,7 @@ from .commands import run
 from .json_files import read_json
 
 FLOWS_FILE = "flows.json"
-"""What the predecessor has printed, beside wanted.json."""
+"""The file beside wanted.json that contains what the predecessor has printed."""
 _MAX_AGE_S = 60.0
 """An older file is from an earlier start of the same container."""
 _HOLD_NEW_CONNECTIONS = """
@@ -28,7 +28,8 @@ table ip handover {
     chain hold { type filter hook forward priority -1; meta l4proto @held ct state new drop; }
 }
 """
-"""Their clients try again, and reach the successor. The rule expires in case there is none."""
+"""A rule that holds back new connections, so that their clients try again and reach the successor. It expires in case
+no successor starts."""
 
 
 def export_flows() -> str:

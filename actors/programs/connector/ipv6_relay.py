@@ -20,7 +20,8 @@ PORT_VARIABLE = "RAFTYARD_IPV6_PORT"
 INBOX = "/run/ipv6.sock"
 _RECEIVED = ".received"
 _MAX_STRANGERS = 128
-"""A host can send from another address than its known one. Only WireGuard can tell it from anybody else."""
+"""How many unknown senders are relayed. A host can send from an address other than its known one, and only WireGuard
+can tell such a host from a stranger."""
 _MAX_PACKET = 65_535
 _BUFFER_BYTES = 4 << 20
 
@@ -88,7 +89,7 @@ def _open_udp(family: int) -> socket.socket:
 
 
 def pass_port(port: int, inbox: str) -> None:
-    """Open this UDP port for the relay with this inbox, unless it has it. Raises OSError."""
+    """Open this UDP port, and pass it to the relay with this inbox, unless the relay already has it. Raises OSError."""
     if os.path.exists(inbox + _RECEIVED):
         return
     with _open_udp(socket.AF_INET6) as outside, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:

@@ -9,13 +9,13 @@ from typing import Any
 
 
 def read_json(file: str) -> Any:
-    """Raises OSError, ValueError."""
+    """Read a JSON file. Raises OSError or ValueError."""
     with open(file, "rb") as stored:
         return json.load(stored)
 
 
 def store_json(file: str, value: object) -> None:
-    """Errors are ignored, because a full disk must not keep the connector from forwarding."""
+    """Write a JSON file. Errors are ignored, because a full disk must not keep the connector from forwarding."""
     with suppress(OSError):
         with open(f"{file}.new", "w", encoding="utf-8") as new:
             json.dump(value, new)

@@ -29,18 +29,19 @@ def tunnel_name(network: int) -> str:
 
 
 def own_link(network: int | str) -> str:
-    """The link with the connector's address in a network. It is not the bridge, which would pass translated packets on
-    with the hardware address of their sender if the machine filters bridges."""
+    """Return the name of the link with the connector's address in a network. It is not the bridge, which would pass
+    translated packets on with the hardware address of their sender if the machine filters bridges."""
     return f"{OWN}{network}"
 
 
 def own_mac(address: str) -> str:
-    """As in Docker. Podman gives each container a new one, while replicas remember that of an earlier connector."""
+    """Derive a hardware address from an IP address, as Docker does. Podman would give each connector a new one, while
+    replicas still remember the previous connector's."""
     return f"02:42:{IPv4Interface(address).packed.hex(':')}"
 
 
 def control_address(host: int | str) -> str:
-    """Of a connector in the VXLAN of the connectors."""
+    """Return the address of a host's connector in the VXLAN of the connectors."""
     return f"169.254.{int(host) >> 8}.{int(host) & 255}"
 
 
@@ -61,7 +62,7 @@ class _Peer(NamedTuple):
 
 
 class Links:
-    """What was configured so far."""
+    """Maintains the bridges and VXLANs, and remembers what it has configured."""
 
     def __init__(self) -> None:
         self._peers: dict[str, set[_Peer]] = {}
@@ -80,7 +81,8 @@ class Links:
             _join_port(network, links)
 
     def open_tunnels(self, wanted: dict[str, Any]) -> None:
-        """Above WireGuard. Without encryption, Raftyard opens them in the network of the machine."""
+        """Open the VXLANs on top of WireGuard. Without encryption, Raftyard opens them in the network of the
+        machine."""
         links, here = _links(), tunnel_address(wanted["me"])
         for number in (CONTROL, *_numbers(wanted)):
             if tunnel_name(number) not in links:
@@ -117,22 +119,22 @@ class Links:
             }
             known = self._peers.get(tunnel_name(number), set())
             # A replica that was cut off can have the same fixed address as its successor. The known one keeps it.
-            replicas = {*{one.address: one for one in (*sorted(reported), *(reported & known))}.values()}
+            replicas = {*{peer.address: peer for peer in (*sorted(reported), *(reported & known))}.values()}
             self._know(tunnel_name(number), replicas)
             if new := replicas - known:
                 _announce(f"net{number}", new)
 
     def _know(self, link: str, peers: set[_Peer]) -> None:
-        """Send packets to exactly these peers. The VXLAN itself answers who has their addresses."""
+        """Send packets to exactly these peers. The VXLAN itself answers ARP requests for their addresses."""
         before = self._peers.get(link, set())
         gone, new = before - peers, peers - before
-        neighbours = [f"neighbour delete {one.address} dev {link}" for one in gone]
-        neighbours += [f"neighbour replace {one.address} lladdr {one.mac} dev {link}" for one in new]
-        where = [f"fdb delete {one.mac} dev {link} dst {one.host}" for one in gone]
-        where += [f"fdb replace {one.mac} dev {link} dst {one.host}" for one in new]
+        neighbours = [f"neighbour delete {peer.address} dev {link}" for peer in gone]
+        neighbours += [f"neighbour replace {peer.address} lladdr {peer.mac} dev {link}" for peer in new]
+        where = [f"fdb delete {peer.mac} dev {link} dst {peer.host}" for peer in gone]
+        where += [f"fdb replace {peer.mac} dev {link} dst {peer.host}" for peer in new]
         if link != tunnel_name(CONTROL):
-            where += [f"fdb delete {one.mac} dev {link} master" for one in gone]
-            where += [f"fdb replace {one.mac} dev {link} master static sticky" for one in new]
+            where += [f"fdb delete {peer.mac} dev {link} master" for peer in gone]
+            where += [f"fdb replace {peer.mac} dev {link} master static sticky" for peer in new]
         if gone or new:
             ip(*neighbours)
             run("bridge", "-batch", "-", text="\n".join(where))
@@ -149,7 +151,8 @@ def _announce(bridge: str, peers: set[_Peer]) -> None:
 
 
 def _hosts(wanted: dict[str, Any]) -> dict[str, str]:
-    """Where to send packets for other hosts. Those with another setting would not answer."""
+    """Return where to send the packets for each other host. Hosts with a different encryption setting are left out,
+    because they would not answer."""
     is_encrypted = wanted["mode"] == "encrypted"
     return {
         number: tunnel_address(number) if is_encrypted else host["address"]
@@ -159,9 +162,10 @@ def _hosts(wanted: dict[str, Any]) -> dict[str, str]:
 
 
 def _keep_way_out() -> None:
-    """Podman gives each new port a default route, which is used until the port is in its bridge. Other hosts would keep
-    answering to that port, through which wireguard-go can then send nothing. These routes have a metric (from
-    netavark 1.3 on), so one without a metric takes precedence. Docker has a single one without, and moves it itself."""
+    """Make sure that the default route leads through the connector's own network. Podman gives each new port a default
+    route, which is used until the port is in its bridge. Other hosts would keep answering to that port, through which
+    wireguard-go can then send nothing. These routes have a metric (from netavark 1.3 on), so one without a metric takes
+    precedence. Docker has a single one without, and moves it itself."""
     for route in json.loads(run("ip", "-json", "route", "show", "default")):
         if route.get("dev") == _WAY_OUT and route.get("metric"):
             ip(f"route replace default via {route['gateway']} dev {_WAY_OUT}")
@@ -172,7 +176,7 @@ def _links() -> dict[str, Any]:
 
 
 def _gone(wanted: dict[str, Any], links: dict[str, Any]) -> list[int]:
-    """The numbers of the bridges whose networks no longer exist. A new network may have that number by now."""
+    """List the numbers of the bridges whose networks no longer exist. A new network may have that number by now."""
     addresses = {network["number"]: network["address"] for network in wanted["networks"].values()}
     return [
         number
@@ -213,11 +217,11 @@ def _remove_bridge(number: int, links: dict[str, Any]) -> None:
     ports = [name for name, link in links.items() if link.get("master") == bridge and name not in others]
     if own in links:
         addresses = _addresses(links[own])
-        ip(*(f"address replace {one} dev {port}" for port in ports for one in addresses), f"link delete {own}")
+        ip(*(f"address replace {address} dev {port}" for port in ports for address in addresses), f"link delete {own}")
     ip(f"link delete {bridge}")
 
 
 def _addresses(link: dict[str, Any] | None) -> set[str]:
-    """Those of IPv4, with the lengths of their prefixes."""
+    """Return the IPv4 addresses of a link, with their prefix lengths."""
     found = link["addr_info"] if link else ()
-    return {f"{one['local']}/{one['prefixlen']}" for one in found if one["family"] == "inet"}
+    return {f"{info['local']}/{info['prefixlen']}" for info in found if info["family"] == "inet"}

@@ -15,23 +15,23 @@ from .service_addresses import Addresses
 
 _TASKS = "tasks."
 _PARTS = re.compile(r"(tasks\.)?(.*?)(-\d+)?", re.DOTALL)
-"""The name of a service, within that of all its replicas or that of one."""
+"""Extracts the name of a service from `tasks.web`, which means all its replicas, or from `web-1`, which means one."""
 _NEW_S = 2.0
 """How long requests wait for replicas: for the one that asks, and for the successor of the last one with the name."""
 _REPLACED_S = 10.0
-"""After this time without any replica, a name is one like all others."""
+"""After this time without any replica, a service's name is treated like any unknown name."""
 _PATIENCE_S = 4.0
-"""By then, the client has asked again."""
+"""The longest time that a request waits. By then, the client has asked again."""
 _MOST_WAITING = 16
 _DOCKER = ("127.0.0.11",)
 """The resolver that Docker gives to every container. It asks the servers of the machine."""
 
 
 def engine_resolvers(file: str = "/etc/resolv.conf") -> tuple[str, ...]:
-    """Those that the engine has given to this container."""
+    """Read the IPv4 resolvers that the engine has given to this container."""
     with open(file, encoding="utf-8") as lines:
-        told = [line.split() for line in lines if line.startswith("nameserver")]
-    return tuple([words[1] for words in told if ":" not in words[1]])
+        entries = [line.split() for line in lines if line.startswith("nameserver")]
+    return tuple([words[1] for words in entries if ":" not in words[1]])
 
 
 class _Client(NamedTuple):
@@ -43,7 +43,7 @@ class _Client(NamedTuple):
     dns: tuple[str, ...]
     """The servers for all other names."""
     first_of: tuple[tuple[str, str], ...] = ()
-    """The names of its service and its address for each, if it has the number 1."""
+    """If the replica has the number 1: each name of its service, with its own address for that name."""
 
 
 class Names:
@@ -62,7 +62,7 @@ class Names:
         """Notified when names may have other replicas."""
 
     def expect(self, wanted: dict[str, Any]) -> None:
-        """What Raftyard says. Requests for unknown names wait until packets reach the new replicas."""
+        """Record what Raftyard wants. Requests for unknown names wait until packets reach the new replicas."""
         with self._changed:
             self._wanted, self._is_complete = wanted, False
             self._changed.notify_all()
@@ -70,10 +70,11 @@ class Names:
     def know(
         self, here: Iterable[Replica], elsewhere: Iterable[Replica], addresses: Addresses, *, is_complete: bool = True
     ) -> None:
-        """The replicas and services that packets reach. `is_complete`: the other hosts have had time to report."""
+        """Record the replicas and services that packets reach. `is_complete`: the other hosts have had time to
+        report."""
         now_s = time.monotonic()
         with self._changed:
-            known = [(one.service.network, name) for one in self._members for name in one.names]
+            known = [(member.service.network, name) for member in self._members for name in member.names]
             recent = {key: at for key, at in self._left_s.items() if now_s - at < _REPLACED_S}
             self._left_s = recent | dict.fromkeys(known, now_s)
             self._members = members(here, elsewhere)
@@ -81,8 +82,9 @@ class Names:
             self._changed.notify_all()
 
     def find(self, client: str, name: str) -> tuple[list[str] | None, tuple[str, ...]]:
-        """The addresses of a name in the networks of the client. None: nobody there has it, so these DNS servers are
-        asked. Raises TimeoutError if that is not known yet."""
+        """Look up a name in the client's networks, and return its addresses and the client's DNS servers. The addresses
+        are None if nobody there has the name, and the servers have to be asked instead. Raises TimeoutError if the
+        answer is not known yet."""
         asking = self._client(client)
         meant = [_linked(name.lower(), asking.links), name.lower()]
         if name in asking.links:  # Not the service of another stack, even if the own one has no replicas.
@@ -100,27 +102,29 @@ class Names:
         return sorted(found, key=lambda _: os.urandom(4)), ()
 
     def _found(self, meant: list[str], asking: _Client) -> list[str] | None:
-        """The addresses of the first of these names that somebody has."""
-        visible = [one for one in self._members if one.service.network in asking.networks]
+        """Return the addresses of the first of these names that a replica has."""
+        visible = [member for member in self._members if member.service.network in asking.networks]
         for name in meant:
-            if found := [one for one in visible if name in one.names]:
+            if found := [member for member in visible if name in member.names]:
                 return _own_address(name, usable(found), asking) or self._of_services(found, asking)
-            if found := [one for one in visible if name in one.replica.get("own", ())]:
+            if found := [member for member in visible if name in member.replica.get("own", ())]:
                 return _addresses_of(usable(found) or found)
-            if name.startswith(_TASKS) and (found := [one for one in visible if name[len(_TASKS) :] in one.names]):
+            if name.startswith(_TASKS) and (
+                found := [member for member in visible if name[len(_TASKS) :] in member.names]
+            ):
                 return _addresses_of(usable(found))
         return None
 
     def _of_services(self, found: list[Member], asking: _Client) -> list[str]:
-        """Where the name of these replicas leads. Several services can have the same alias."""
+        """Return the addresses to which the name of these replicas leads. Several services can have the same alias."""
         wanted = usable(found)
         # The only replica of a service may want to listen at its name, which it cannot do at the service's address.
-        if all(one.address in asking.addresses and not one.is_standby for one in wanted or found):
+        if all(member.address in asking.addresses and not member.is_standby for member in wanted or found):
             return _addresses_of(wanted or found)
-        if any(one.is_direct for one in wanted or found):
+        if any(member.is_direct for member in wanted or found):
             return _addresses_of(wanted)
         best = _in_one_network(nearest(found) or found)
-        lasting = {self._addresses[one.service] for one in best if one.service in self._addresses}
+        lasting = {self._addresses[member.service] for member in best if member.service in self._addresses}
         return sorted(lasting) or _addresses_of(nearest(found))
 
     def _has_just_left(self, name: str, asking: _Client) -> bool:
@@ -128,12 +132,14 @@ class Names:
         return any(self._left_s.get((network, name), since_s) > since_s for network in asking.networks)
 
     def _has_standbys(self, meant: list[str], asking: _Client) -> bool:
-        standbys = [one for one in self._members if one.is_standby and one.service.network in asking.networks]
-        return any(name.removeprefix(_TASKS) in one.names for name in meant for one in standbys)
+        standbys = [
+            member for member in self._members if member.is_standby and member.service.network in asking.networks
+        ]
+        return any(name.removeprefix(_TASKS) in member.names for name in meant for member in standbys)
 
     def _successors(self, meant: list[str], asking: _Client) -> list[str]:
-        """Their addresses, once there are any: the only replica is just being moved or replaced, or the primary
-        changes."""
+        """Wait briefly for these names to have replicas again, and return their addresses. This bridges the gap while
+        the only replica is moved or replaced, or while the primary changes."""
         if self._waiting.acquire(blocking=False):
             try:
                 self._changed.wait_for(lambda: self._found(meant, asking), _NEW_S)
@@ -142,24 +148,28 @@ class Names:
         return self._found(meant, asking) or []
 
     def is_inside(self, address: str) -> bool:
-        """Whether it belongs to a replica, which only others in its networks may find."""
-        networks = [IPv4Network(one["address"], strict=False) for one in self._wanted["networks"].values()]
+        """Check whether an address is in a network of replicas, which only the other members of that network may
+        find."""
+        networks = [IPv4Network(network["address"], strict=False) for network in self._wanted["networks"].values()]
         return any(IPv4Address(address) in network for network in networks)
 
     def _networks_with(self, address: str) -> tuple[str, ...]:
-        """The number of the network that contains it, if any does."""
-        for one in self._wanted["networks"].values():
-            if IPv4Address(address) in IPv4Network(one["address"], strict=False):
-                return (str(one["number"]),)
+        """Return the number of the network that contains an address, or an empty tuple if none does."""
+        for network in self._wanted["networks"].values():
+            if IPv4Address(address) in IPv4Network(network["address"], strict=False):
+                return (str(network["number"]),)
         return ()
 
     def _client(self, address: str) -> _Client:
-        """A replica may ask before Raftyard has seen that it runs. Users can connect other containers, too."""
+        """Identify the replica that asks from this address. It may ask before Raftyard has seen it run, and users can
+        connect other containers, too."""
 
         def found() -> _Client | None:
-            for one in self._wanted["replicas"]:
-                if address in (own := tuple([at[0] for at in one["at"].values()])):
-                    return _Client(tuple(one["at"]), own, one["links"], self._servers_of(one), _names_of_first(one))
+            for replica in self._wanted["replicas"]:
+                if address in (own := tuple([at[0] for at in replica["at"].values()])):
+                    return _Client(
+                        tuple(replica["at"]), own, replica["links"], self._servers_of(replica), _names_of_first(replica)
+                    )
             return None
 
         with self._changed:
@@ -167,7 +177,8 @@ class Names:
         return known or _Client(self._networks_with(address), (address,), {}, self._engine)
 
     def _servers_of(self, replica: Replica) -> tuple[str, ...]:
-        """Requests to servers outside would be a way out of internal networks."""
+        """Return the DNS servers that a replica's requests may go to. Outside servers would be a way out of internal
+        networks."""
         if not replica["internal"]:
             return tuple(replica["dns"]) or self._engine
         ipv4 = [server for server in replica["dns"] if ":" not in server]
@@ -175,7 +186,7 @@ class Names:
 
 
 def _linked(name: str, links: dict[str, str]) -> str:
-    """`tasks.db` and `db-1` belong to the same service as `db`."""
+    """Apply a replica's links to a name. A link for `db` also applies to `tasks.db` and `db-1`."""
     parts = _PARTS.fullmatch(name)
     assert parts is not None
     before, service, after = parts.groups("")
@@ -188,19 +199,22 @@ def _names_of_first(replica: Replica) -> tuple[tuple[str, str], ...]:
 
 
 def _own_address(name: str, found: list[Member], asking: _Client) -> list[str]:
-    """A replica that starts beside the only one, to replace it, may want to listen at its name, too."""
-    others = [one for one in found if one.address not in asking.addresses]
-    is_successor = others and all(f"{name}-1" in one.replica.get("own", ()) and one.rank is None for one in others)
+    """Return the asking replica's own address if it has started beside the service's only replica, to replace it. It
+    may want to listen at the service's name, too."""
+    others = [member for member in found if member.address not in asking.addresses]
+    is_successor = others and all(
+        f"{name}-1" in member.replica.get("own", ()) and member.rank is None for member in others
+    )
     return [address for own, address in asking.first_of if own == name][:1] if is_successor else []
 
 
 def _in_one_network(found: list[Member]) -> list[Member]:
-    """A service that shares several networks with the client only appears in the first one."""
+    """Keep each service in one network only: the first of the networks that it shares with the client."""
     first: dict[str, str] = {}
-    for service in sorted({one.service for one in found}):
+    for service in sorted({member.service for member in found}):
         first.setdefault(service.name, service.network)
-    return [one for one in found if first[one.service.name] == one.service.network]
+    return [member for member in found if first[member.service.name] == member.service.network]
 
 
 def _addresses_of(found: list[Member]) -> list[str]:
-    return sorted({one.address for one in _in_one_network(found)})
+    return sorted({member.address for member in _in_one_network(found)})

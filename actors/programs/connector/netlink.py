@@ -18,7 +18,7 @@ _ATTRIBUTE = struct.Struct("=HH")
 
 
 def request(family: int, kind: int, body: bytes, flags: int = _ACKNOWLEDGE) -> list[bytes]:
-    """The bodies of the responses. Raises OSError."""
+    """Send a request to the kernel, and return the bodies of its responses. Raises OSError."""
     bodies: list[bytes] = []
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, family) as kernel:
         kernel.send(_HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | flags, 1, 0) + body)
@@ -37,12 +37,12 @@ def attribute(kind: int, value: bytes) -> bytes:
 
 
 def nested(kind: int, value: bytes) -> bytes:
-    """An attribute that contains others."""
+    """Encode an attribute that contains others."""
     return attribute(kind | _NESTED, value)
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """Their values by kind."""
+    """Parse attributes, and return their values by kind."""
     found, at = {}, 0
     while at < len(data):
         length, kind = _ATTRIBUTE.unpack_from(data, at)

@@ -18,15 +18,16 @@ from .service_addresses import Addresses, as_rows, from_rows
 TELL_PORT = 4788
 _TELL_S = 0.5
 _OLDER_TELL_S = 1.0
-"""That of connectors that do not say how often they report."""
+"""The reporting interval that is assumed for older connectors, which do not announce theirs."""
 _LATE_S = 1.1
 """If a report is late by this much, the replicas of its host only get traffic if there are no others."""
 _SILENT_S = 4.0
-"""After this time, they get no packets, so that successors can have their addresses. The other hosts are told."""
+"""After this time without a report, a host's replicas get no packets, so that successors can have their addresses. The
+other hosts are told."""
 GONE_S = 10.0
-"""After this time, their connections are reset."""
+"""After this time without a report, the connections to a host's replicas are reset."""
 _PATIENCE_S = 15.0
-"""After this time, it is a problem."""
+"""After this time without a report, a host's silence is reported as a problem."""
 _SHOWN = ("at", "own", "direct", "healthy", "silent", "cut_off", "rank", "ranks")
 
 
@@ -47,7 +48,8 @@ class Heard(NamedTuple):
 
 
 class Others:
-    """`news` is set when one of them has reported something new, or is no longer late."""
+    """Exchanges reports with the other connectors. `news` is set when one of them reports something new, or is no
+    longer late."""
 
     def __init__(self) -> None:
         self.news = Event()
@@ -58,12 +60,12 @@ class Others:
         self._reports: dict[str, _Report] = {}
 
     def expect(self, hosts: Iterable[str]) -> None:
-        """The numbers of the hosts that have networks."""
+        """Expect reports from the hosts with these numbers, which are the hosts that have networks."""
         now_s = time.monotonic()
         self._since_s = {host: self._since_s.get(host, now_s) for host in hosts}
 
     def open(self, me: int) -> None:
-        """Begin, as soon as the network of the connectors is open."""
+        """Begin to exchange reports, as soon as the network of the connectors is open."""
         if self._socket is None:
             there = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
             there.bind((control_address(me), TELL_PORT))
@@ -72,8 +74,8 @@ class Others:
             Thread(target=self._repeat, daemon=True).start()
 
     def tell(self, me: int, replicas: Iterable[Replica], services: Addresses) -> None:
-        """Report this from now on."""
-        shown = [{key: one[key] for key in _SHOWN if key in one} for one in replicas]
+        """Report these replicas and addresses from now on."""
+        shown = [{key: replica[key] for key in _SHOWN if key in replica} for replica in replicas]
         told = {"host": me, "replicas": shown, "services": as_rows(services), "every_s": _TELL_S}
         self._me, message = str(me), zlib.compress(json.dumps(told | {"misses": self.missed()}).encode())
         if message != self._message:
@@ -97,7 +99,7 @@ class Others:
             self.receive(message, address)
 
     def receive(self, message: bytes, address: str) -> None:
-        """A report from the connector with this address."""
+        """Handle a report from the connector with this address."""
         before = self._reports.get(address)
         if before is not None and before.message == message:
             self._reports[address] = now = before._replace(at_s=time.monotonic())
@@ -111,7 +113,7 @@ class Others:
                 self.news.set()
 
     def heard(self) -> dict[str, Heard]:
-        """By the numbers of the hosts that are not gone."""
+        """Return the last report of each host that is not gone, by the host's number."""
         now_s = time.monotonic()
         return {
             str(told["host"]): Heard(
@@ -126,17 +128,18 @@ class Others:
         }
 
     def changes_s(self) -> float:
-        """When `heard` changes next if no report arrives."""
+        """Return when the result of `heard` will next change if no report arrives."""
         now_s, reports = time.monotonic(), self._reports.copy().values()
         times_s = [at_s + age_s for at_s, _, told in reports for age_s in (_late_s(told), _SILENT_S, GONE_S)]
         return min([at_s for at_s in times_s if at_s >= now_s], default=float("inf"))
 
     def serving(self) -> list[str]:
-        """The hosts that report on time, and have a healthy replica that answers."""
+        """List the hosts that report on time, and have a healthy replica that answers."""
         return [
             host
             for host, heard in self.heard().items()
-            if not heard.is_late and any(one.get("healthy") and not one.get("silent") for one in heard.replicas)
+            if not heard.is_late
+            and any(replica.get("healthy") and not replica.get("silent") for replica in heard.replicas)
         ]
 
     def out_of_reach(self, broken: Collection[str]) -> list[Replica]:
@@ -145,16 +148,18 @@ class Others:
         if not broken:
             return []
         told = {str(report.told["host"]): report.told for report in self._reports.copy().values()}
-        witnesses = [one for host, one in told.items() if host in self._since_s and host not in broken]
-        alive = [host for host in sorted(broken) if any(host not in one.get("misses", [host]) for one in witnesses)]
+        witnesses = [report for host, report in told.items() if host in self._since_s and host not in broken]
+        alive = [
+            host for host in sorted(broken) if any(host not in report.get("misses", [host]) for report in witnesses)
+        ]
         return [replica for host in alive if host in told for replica in told[host]["replicas"]]
 
     def missed(self) -> list[str]:
-        """The hosts that get no packets, because nothing arrives from them."""
+        """List the hosts that get no packets, because nothing arrives from them."""
         return self._unheard_for(_SILENT_S)
 
     def silent(self) -> list[str]:
-        """The hosts that should have responded by now."""
+        """List the hosts that should have responded by now."""
         return self._unheard_for(_PATIENCE_S)
 
     def _unheard_for(self, silence_s: float) -> list[str]:
@@ -164,13 +169,17 @@ class Others:
 
 
 def _late_s(told: dict[str, Any]) -> float:
-    """The age at which a report is late."""
+    """Return the age at which a report is late."""
     return float(told.get("every_s", _OLDER_TELL_S)) + _LATE_S
 
 
 def replicas_in(heard: Iterable[Heard]) -> list[Replica]:
-    """Those of hosts that are late or deaf count as silent."""
-    return [one | {"silent": True} if host.is_late or host.is_deaf else one for host in heard for one in host.replicas]
+    """List the replicas in these reports. The replicas of late or deaf hosts are marked as silent."""
+    return [
+        replica | {"silent": True} if host.is_late or host.is_deaf else replica
+        for host in heard
+        for replica in host.replicas
+    ]
 
 
 def addresses_in(heard: Iterable[Heard]) -> Addresses:

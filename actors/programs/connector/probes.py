@@ -17,26 +17,29 @@ from .replicas import Replica
 _ALL_S, _AGAIN_S = 1.0, 0.25
 """The time between requests to a replica that answers, and to one that does not."""
 _MANY, _MANY_S = 25, 2.0
-"""With more replicas, those that answer are asked less often: that is a quarter of an idle host's CPU time."""
+"""With more than `_MANY` replicas, responsive ones are only asked every `_MANY_S`, because these requests take a
+quarter of an idle host's CPU time."""
 _SILENT, _GONE = 2, 10
-"""The numbers of requests in a row without an answer."""
+"""After how many unanswered requests in a row a replica counts as silent, and as gone."""
 _AT_ONCE = 32
-"""The answers of many more replicas would not fit into the buffer."""
+"""How many requests are sent in one batch. The answers of many more replicas would not fit into the buffer."""
 _ARP = 0x0806
 _REQUEST = struct.pack(">3H2BH", _ARP, 1, 0x0800, 6, 4, 1)
 _SENDER = slice(22, 32)
 
 
 class Probes:
-    """Counts rounds instead of time, so that a connector that was starved does not blame the replicas."""
+    """Probes the replicas on this host. It counts rounds instead of time, so that a connector that was starved does not
+    blame the replicas."""
 
     def __init__(self) -> None:
         self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(_ARP))
         self._socket.setblocking(False)
         self._missed: dict[bytes, int] = {}
-        """By the sender of the expected answer, including the request that is under way."""
+        """How many requests each replica has not answered, including the one under way. The key is the sender of the
+        expected answer."""
         self._requests: list[tuple[bytes, bytes, tuple[str, int]]] = []
-        """That sender, the frame, and where to send it."""
+        """For each replica: the sender of the expected answer, the request's frame, and where to send it."""
         self._all_s = 0.0
         self.has_answer = False
         """Whether any replica has ever answered."""
@@ -45,14 +48,14 @@ class Probes:
         """Prepare the requests, so that a round costs little. Each replica is asked in its first network."""
         own = {str(network["number"]): network["address"].partition("/")[0] for network in networks}
         self._requests = []
-        for one in replicas:
-            if (network := next(iter(one["at"]))) in own:
-                me, other = _encode_sender(own[network], own_mac(own[network])), _sender_of(one)
+        for replica in replicas:
+            if (network := next(iter(replica["at"]))) in own:
+                me, other = _encode_sender(own[network], own_mac(own[network])), _sender_of(replica)
                 frame = other[:6] + me[:6] + _REQUEST + me + bytes(6) + other[6:]
                 self._requests.append((other, frame, (own_link(network), _ARP)))
 
     def ask(self, now_s: float) -> float:
-        """One round, which returns when the next one is due."""
+        """Run one round of probes, and return when the next one is due."""
         self._receive()
         before, self._missed, requests = self._missed, {}, self._requests
         if now_s >= self._all_s:
@@ -77,11 +80,15 @@ class Probes:
                     self.has_answer = True
 
     def judge(self, replicas: Iterable[Replica]) -> list[Replica]:
-        """Those that are not gone. The silent ones are marked."""
+        """Return the replicas that are not gone, with the silent ones marked."""
         if not self._missed:
             return list(replicas)
-        counted = [(one, self._missed.get(_sender_of(one), 0)) for one in replicas]
-        return [one | {"silent": True} if missed > _SILENT else one for one, missed in counted if missed <= _GONE]
+        counted = [(replica, self._missed.get(_sender_of(replica), 0)) for replica in replicas]
+        return [
+            replica | {"silent": True} if missed > _SILENT else replica
+            for replica, missed in counted
+            if missed <= _GONE
+        ]
 
 
 def _sender_of(replica: Replica) -> bytes:

@@ -13,28 +13,32 @@ RANKS_FILE, SERVICE_RANKS_FILE = "ranks.json", "service-ranks.json"
 
 
 class Ranks:
-    """They are stored in `folder`, for the next connector."""
+    """The ranks of replicas and services. They are stored in `folder`, for the next connector."""
 
     def __init__(self, folder: str) -> None:
         self._file = os.path.join(folder, RANKS_FILE)
         self._known: dict[str, str] = {}
-        """By the ID of the container."""
+        """The rank of each member, by the ID of its container."""
         with suppress(OSError, ValueError):
             self._known = read_json(self._file)
         self._services_file = os.path.join(folder, SERVICE_RANKS_FILE)
         self._of_services: dict[str, dict[str, str]] = {}
-        """By the number of the network, and the name of the service in lower case."""
+        """The rank of each service, by the number of its network and then by its name in lower case."""
         with suppress(OSError, ValueError):
             self._of_services = read_json(self._services_file)
 
     def fill_in(self, wanted: dict[str, Any]) -> dict[str, Any]:
-        """With the ranks of services and replicas. A member that has never had a rank does not serve."""
-        known = {one["id"]: self._rank_of(one) for one in wanted["replicas"] if "rank" in one}
+        """Return `wanted` with the ranks of its services and replicas. A member that has never had a rank does not
+        serve."""
+        known = {replica["id"]: self._rank_of(replica) for replica in wanted["replicas"] if "rank" in replica}
         if known != self._known:
             self._known = known
             store_json(self._file, known)
         self._follow_services(wanted.get("ranks", {}))
-        return wanted | {"replicas": [self._add_rank(one) for one in wanted["replicas"]], "ranks": self._of_services}
+        return wanted | {
+            "replicas": [self._add_rank(replica) for replica in wanted["replicas"]],
+            "ranks": self._of_services,
+        }
 
     def _follow_services(self, given: dict[str, dict[str, str]]) -> None:
         networks = (self._of_services | given).items()

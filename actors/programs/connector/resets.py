@@ -22,11 +22,11 @@ class Resets:
 
     @property
     def next_s(self) -> float:
-        """When `repeat` has to be called."""
+        """The time at which `repeat` has to be called."""
         return min((due_s for due_s, _ in self._attempts), default=float("inf"))
 
     def begin(self, ended: list[Flow]) -> None:
-        """The first attempt."""
+        """Make the first attempt to reset these connections."""
         for flow in ended:
             flows.forget(flow)
             flows.provoke_reset(flow)
@@ -35,7 +35,7 @@ class Resets:
             self._attempts += [(now_s + after_s, ended) for after_s in _AGAIN_AFTER_S]
 
     def repeat(self) -> None:
-        """The attempts that are due. A client that has connected again from the same port is left alone."""
+        """Make the attempts that are due. A client that has connected again from the same port is left alone."""
         now_s = time.monotonic()
         due = {flow for due_s, ended in self._attempts if due_s <= now_s for flow in ended}
         self._attempts = [(due_s, ended) for due_s, ended in self._attempts if due_s > now_s]

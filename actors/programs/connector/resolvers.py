@@ -11,8 +11,9 @@ _MAX_FAILED_PROBES = 2
 
 
 class Resolvers:
-    """One name that fails says nothing about them, so it only causes a `probe`, which returns whether any of these
-    `servers` works. Resolvers that have never worked are not missed: the machine may have none."""
+    """Watches the engine's resolvers. A single failed name says nothing about them, so it only triggers a `probe`,
+    which returns whether any of these `servers` works. Resolvers that have never worked are not reported, because the
+    machine may have none."""
 
     def __init__(self, servers: tuple[str, ...], probe: Callable[[str], bool]) -> None:
         self._servers, self._probe = servers, probe
@@ -25,7 +26,7 @@ class Resolvers:
         return self._has_worked and self._failed_probes >= _MAX_FAILED_PROBES
 
     def note_result(self, server: str, *, has_answered: bool) -> None:
-        """Record what came of a request. The servers that single services have are ignored."""
+        """Record whether a server has answered a request. Servers that only individual services use are ignored."""
         if server not in self._servers:
             return
         if has_answered:
@@ -34,7 +35,7 @@ class Resolvers:
             self._is_doubted.set()
 
     def probe_servers(self) -> bool:
-        """Probe once, and return whether they work or are not missed."""
+        """Probe the servers once. Returns False if they have worked before, but do not now."""
         if any(map(self._probe, self._servers)):
             self._has_worked, self._failed_probes = True, 0
         else:

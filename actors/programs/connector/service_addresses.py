@@ -18,11 +18,11 @@ Addresses = dict[Service, str]
 
 
 def assign(before: Addresses, found: Iterable[Member], pools: Mapping[str, str], others: Addresses) -> Addresses:
-    """The addresses of all services that have or had replicas. `pools` has the range of each network, and `others` the
-    addresses on other hosts. A service without replicas keeps its address until no other one is free."""
+    """Assign addresses to all services that have or had replicas. `pools` has the range of each network, and `others`
+    the addresses on other hosts. A service without replicas keeps its address until no other one is free."""
     found = list(found)
-    present = {one.service for one in found if one.service.network in pools and not one.is_direct}
-    of_replicas = {one.address for one in found}
+    present = {member.service for member in found if member.service.network in pools and not member.is_direct}
+    of_replicas = {member.address for member in found}
 
     def is_valid(service: Service, address: str) -> bool:
         pool = pools.get(service.network)
@@ -35,7 +35,7 @@ def assign(before: Addresses, found: Iterable[Member], pools: Mapping[str, str],
         if not address or address in taken or not is_valid(service, address):
             address = _free(service.name, IPv4Network(pools[service.network]), taken)
         if not address:
-            absent = [one for one in after if one.network == service.network and one not in present]
+            absent = [holder for holder in after if holder.network == service.network and holder not in present]
             address = after.pop(absent[0]) if absent else ""
         if address:
             after[service] = address
@@ -43,14 +43,14 @@ def assign(before: Addresses, found: Iterable[Member], pools: Mapping[str, str],
 
 
 def _free(name: str, pool: IPv4Network, taken: Collection[str]) -> str:
-    """Empty if all are taken."""
+    """Choose a free address for a service. Returns an empty string if all are taken."""
     first, count = zlib.crc32(name.encode()), pool.num_addresses
     candidates = (str(pool[(first + step) % count]) for step in range(count))
     return next((address for address in candidates if address not in taken), "")
 
 
 def as_rows(addresses: Addresses) -> list[list[str]]:
-    """For JSON."""
+    """Convert addresses to rows that JSON can store."""
     return [[*service, address] for service, address in addresses.items()]
 
 
@@ -59,7 +59,7 @@ def from_rows(rows: Iterable[list[str]]) -> Addresses:
 
 
 def load(file: str) -> Addresses:
-    """Those of the previous connector, which replicas still use."""
+    """Load the addresses that the previous connector assigned, because replicas still use them."""
     try:
         return from_rows(read_json(file))
     except (OSError, ValueError):

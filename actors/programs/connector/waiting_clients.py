@@ -22,11 +22,12 @@ _MOST_BYTES = 2048
 
 
 class WaitingClients:
-    """The copies stay in the buffer of a socket. If that is full, further clients repeat their SYN themselves."""
+    """Keeps copies of the waiting clients' SYN packets in the buffer of a socket. If that is full, further clients have
+    to repeat their SYN themselves."""
 
     def __init__(self) -> None:
         self._sockets: dict[str, socket.socket] = {}
-        """By the address of the service."""
+        """The socket that collects the packets for each service, by the service's address."""
 
     def watch(self, links: Mapping[str, str]) -> None:
         """Begin to copy the packets to these addresses, which arrive on these links."""
@@ -35,7 +36,7 @@ class WaitingClients:
                 self._sockets[address] = _listen(address, links[address])
 
     def keep(self, addresses: Collection[str]) -> None:
-        """Stop watching all others, because watching slows down each packet on the link."""
+        """Stop watching all addresses except these, because watching slows down each packet on the link."""
         for address in sorted(self._sockets.keys() - addresses):
             self._sockets.pop(address).close()
 
@@ -55,7 +56,8 @@ class WaitingClients:
 
 
 def _listen(address: str, link: str) -> socket.socket:
-    """A socket that receives each SYN to this address. It gets no packets before it is bound, and so has its filter."""
+    """Open a socket that receives each SYN to this address. It is bound last, so that it gets no packets before it has
+    its filter."""
     program = array("B", _filter(address))
     copies = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, 0)
     try:
@@ -70,7 +72,7 @@ def _listen(address: str, link: str) -> socket.socket:
 
 
 def _filter(address: str) -> bytes:
-    """In classic BPF, with the numbers of linux/bpf_common.h."""
+    """Build a filter for SYN packets to this address, in classic BPF. The constants come from linux/bpf_common.h."""
     load_word, load_byte, mask, jump_if_equal, accept = 0x20, 0x30, 0x54, 0x15, 0x06
     whole, syn, syn_and_ack, without_options = 0xFFFFFFFF, 0x02, 0x12, 0x45
     conditions = (
@@ -86,6 +88,6 @@ def _filter(address: str) -> bytes:
 
 
 def _completed(frame: bytes) -> bytes:
-    """Senders leave the checksum to the hardware, so packets between containers have none."""
+    """Add the TCP checksum to a frame. Senders leave it to the hardware, so packets between containers have none."""
     end = _IP + int.from_bytes(frame[_IP + 2 : _IP + 4], "big")
     return frame[:_TCP] + with_checksum(frame[_IP + 12 : _TCP], frame[_TCP:end])

@@ -24,7 +24,7 @@ _CONTROL_SOCKET = f"/var/run/wireguard/{_LINK}.sock"
 VXLAN_BYTES = 50
 """What VXLAN adds to each packet."""
 _KEEP_ALIVE_S = 25
-"""Firewalls forget connections after 30 s without packets."""
+"""The interval of keep-alive packets, because firewalls forget connections after 30 s without any."""
 VXLAN_PORT = 4789
 _ASK_S = 5.0
 """The time between questions to wireguard-go while hosts are missed, and how long it may take to answer."""
@@ -32,12 +32,13 @@ _INSTALL = "Install wireguard-tools, and wireguard-go if the kernel has no WireG
 
 
 def tunnel_address(host: int | str) -> str:
-    """Only connectors know these addresses, which are reserved for documentation elsewhere."""
+    """Return a host's address inside WireGuard. Only connectors know these addresses, whose range is reserved for
+    documentation."""
     return f"192.0.2.{host}"
 
 
 class WireGuard:
-    """Its only link, and the peers that it knows."""
+    """Maintains the connector's single WireGuard link, and its peers."""
 
     def __init__(self, key: str, on_end: Callable[[], None]) -> None:
         """Another thread calls `on_end` when wireguard-go has ended."""
@@ -101,8 +102,8 @@ class WireGuard:
         Thread(target=self._watch_program, daemon=True).start()
 
     def _watch_program(self) -> None:
-        """It detaches itself, and never closes a silent connection to its control socket while it runs. If it is
-        frozen, it is killed."""
+        """Wait for wireguard-go to end, and kill it if it freezes. It detaches itself, so it is watched through a
+        silent connection to its control socket, which it never closes while it runs."""
         with suppress(OSError), socket.socket(socket.AF_UNIX) as control:
             control.connect(_CONTROL_SOCKET)
             control.settimeout(_ASK_S)
@@ -132,8 +133,8 @@ def _kill_idle_program() -> None:
 
 
 def _protect_tunnels() -> None:
-    """VXLAN accepts packets from anyone. Replicas reach this container, and could use that to send packets into the
-    networks of other stacks, so only those that WireGuard has decrypted may arrive."""
+    """Let only packets that WireGuard has decrypted reach the VXLANs. VXLAN accepts packets from anyone, so replicas
+    could otherwise use this container to send packets into the networks of other stacks."""
     rules = (
         f"iif {_LINK} lookup local",
         "iif lo lookup local",

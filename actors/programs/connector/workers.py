@@ -9,7 +9,7 @@ from threading import Semaphore, Thread
 
 
 class Workers:
-    """At most this many threads."""
+    """A pool with a limited number of threads."""
 
     def __init__(self, most: int) -> None:
         self._unstarted = Semaphore(most)
@@ -21,7 +21,7 @@ class Workers:
         return self._jobs.qsize()
 
     def run(self, job: Callable[[], object]) -> None:
-        """Returns at once. The job waits if all threads are busy."""
+        """Have a thread run a job, and return at once. The job waits if all threads are busy."""
         self._jobs.put(job)
         if not self._idle.acquire(blocking=False) and self._unstarted.acquire(blocking=False):
             Thread(target=self._work, daemon=True).start()

@@ -47,12 +47,13 @@ class _Fence:
         self._threads: dict[object, Thread] = {}
 
     def follow_server(self, data: bytes | str) -> bool:
-        """Returns whether this process is still needed. It only makes way for another version while all is well."""
+        """Handle a message from the server, and return whether this process is still needed. It only makes way for
+        another version while all leases are confirmed."""
         message = json.loads(data)
         leases = [Lease(*fields[: len(Lease._fields)]) for fields in message["leases"]]
         with self._lock:
             self._guard.follow_server(leases, message["at_ms"])
-        is_replaced = message["program"] != self._program and all(one.is_confirmed for one in leases)
+        is_replaced = message["program"] != self._program and all(lease.is_confirmed for lease in leases)
         return bool(leases) and not is_replaced
 
     def look_at_leases(self) -> None:

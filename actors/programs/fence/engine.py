@@ -19,7 +19,8 @@ _MAX_ANSWER_S = 10.0
 
 
 def stop_services(address: str, home: str, services: Collection[str]) -> None:
-    """Stop all at once, and wait for that. Each is recorded first, so that the server starts it again later."""
+    """Stop all containers of these services at once, and wait until they have ended. Each is recorded first, so that
+    the server starts it again later."""
     filters = quote(json.dumps({"label": [f"raftyard.home={home}", "raftyard.cluster=0"]}))
     rows = json.loads(_request(address, f"GET /containers/json?filters={filters}") or "[]")
     threads = [

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 KNOCK_MS, STOP_MS = 3_000, 15_000
 GRACE_S = 3
-"""Between the stop signal and the kill."""
+"""The time between the stop signal and the kill."""
 _SERVER_FIRST_MS = 1_000
 """A server that is working gets this head start, because it also runs the hooks of services."""
 _STALL_MS, _SPARED_MS = 5_000, 3_000

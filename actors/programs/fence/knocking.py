@@ -1,4 +1,4 @@
-"""Tells a machine whose server does not work from one that cannot be reached."""
+"""Distinguishes a machine whose server does not work from a machine that cannot be reached."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ TIMEOUT_S = 2.0
 
 
 def knock_at(ip: str, port: int, timeout_s: float = TIMEOUT_S) -> Knock:
-    """Connect to the port on which a server listens for other hosts, and greets them. This blocks.
+    """Connect to the port on which a server greets other hosts. This blocks.
 
     The kernel accepts connections for a frozen server until its backlog is full. After that, only the port of the
     proxy's tunnels shows that the machine is there."""

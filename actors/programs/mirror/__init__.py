@@ -1,4 +1,4 @@
-"""The program that copies a directory to another one in rounds, of which each transfers only what has changed.
+"""The program that copies a directory to another one in rounds. Each round transfers only what has changed.
 
 It runs beside the data, usually in a container, with nothing but Python's standard library. Raftyard carries its output
 to the other host.

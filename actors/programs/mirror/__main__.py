@@ -1,5 +1,5 @@
 """`python -m mirror send|receive DIRECTORY SOCKET [OPTIONS]`. Raftyard listens at the socket; a number is an open file,
-and `-` the standard input and output. The options are those of `Receiver`, in JSON."""
+and `-` the standard input and output. The options are the arguments of `Receiver`, in JSON."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Standard:
 
 
 def send(folder: str, connection: socket.socket | Standard, frames: Frames) -> None:
-    """One round for each byte that arrives."""
+    """Send one round for each byte that arrives."""
     sender = Sender(folder, frames.write)
     size = sender.size()
     frames.tell(b"t", str(size).encode())
@@ -48,7 +48,7 @@ def send(folder: str, connection: socket.socket | Standard, frames: Frames) -> N
 
 
 def receive(folder: str, connection: socket.socket | Standard, frames: Frames, options: dict[str, Any]) -> None:
-    """Rounds until the connection ends."""
+    """Receive rounds until the connection ends."""
     data = connection.makefile("rb", buffering=CHUNK)
 
     def read(count: int) -> bytes:

@@ -1,4 +1,4 @@
-"""What else Raftyard does with directories of a host, for which its own user may lack the rights.
+"""Further operations on a host's directories, for which Raftyard's own user may lack the rights.
 
 python -m mirror.directories fingerprint ROOT PATH     ROOT is where the file system of the host is mounted
 python -m mirror.directories resolve ROOT PATHS        PATHS is a list in JSON
@@ -20,8 +20,9 @@ _MOST_ENTRIES = 1_000
 
 
 def fingerprint(path: str) -> str:
-    """Empty if there is no data at this path. Otherwise, two hosts get the same text only if they see the same
-    directory of a network drive, or have equal small files. Raises OSError if it cannot be read."""
+    """Return a fingerprint of the data at this path, which is empty if there is none. Two hosts get the same text only
+    if they see the same directory of a network drive, or have equal small files. Raises OSError if it cannot be
+    read."""
     try:
         found = os.stat(path)
     except (FileNotFoundError, NotADirectoryError):
@@ -41,7 +42,7 @@ def fingerprint(path: str) -> str:
 
 
 def _mark(found: os.stat_result) -> tuple[int, int]:
-    """No program can give these to a copy."""
+    """Return a file's inode and change time, which no program can give to a copy."""
     return found.st_ino, found.st_ctime_ns
 
 
@@ -53,7 +54,7 @@ def _mark_of(path: str) -> tuple[int, int] | None:
 
 
 def main(action: str, folder: str, argument: str) -> None:
-    """Exits with a message if it fails."""
+    """Carry out an action, and exit with a message if it fails."""
     try:
         if action == "fingerprint":
             os.chroot(folder)  # So that links lead where they do on the host.

@@ -15,13 +15,13 @@ CHUNK = 1 << 18
 
 
 class Connection(Protocol):
-    """What is needed of a socket."""
+    """The methods of a socket that this module needs."""
 
     def sendall(self, data: bytes | bytearray | memoryview, /) -> None: ...
 
 
 class Frames:
-    """Sends them, and waits if the other host is slower."""
+    """Sends frames, and waits if the other host is slower."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
@@ -45,7 +45,7 @@ class Frames:
             self._waiting = bytearray()
 
     def end_round(self) -> None:
-        """Send the rest."""
+        """Send the remaining data, and then the end of the round."""
         self._flush()
         self.tell(b".")
 

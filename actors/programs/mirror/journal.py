@@ -1,7 +1,7 @@
 """Remembers which names a copy has created in a directory that belongs to the user, so that it deletes no others.
 
-The journal is a file outside of that directory. If a power cut takes its end, some of the copy's own files count as
-those of others, which destroys nothing.
+The journal is a file outside of that directory. If a power cut loses its last entries, some of the copy's own files
+count as somebody else's, which destroys nothing.
 """
 
 from __future__ import annotations
@@ -31,7 +31,8 @@ class Journal:
             self._names = {os.fsdecode(name) for name in lines.read().split(b"\0")[:-1] if name}
 
     def add(self, name: str) -> None:
-        """The copy is about to write or remove this name. Raises OtherFiles if that is not its own."""
+        """Record that the copy is about to write or remove this name. Raises OtherFiles if the name belongs to somebody
+        else."""
         if name in self._names or name == LOST_AND_FOUND:
             return
         try:
@@ -43,7 +44,7 @@ class Journal:
             raise OtherFiles
 
     def check(self) -> None:
-        """Raises OtherFiles unless the copy has written everything."""
+        """Raise OtherFiles if the directory contains anything that the copy has not written."""
         if any(name not in self._names and name != LOST_AND_FOUND for name in os.listdir(self._root)):
             raise OtherFiles
 

@@ -1,4 +1,4 @@
-"""Sends the parts of large files that have changed since the last round, and no holes."""
+"""Sends the parts of large files that have changed since the last round. Holes are skipped."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ LARGE = 1 << 20
 BLOCK = 1 << 17
 _AT_ONCE = 8 * BLOCK
 _AHEAD = 8 * _AT_ONCE
-"""The disk reads so far ahead, which halves the duration of a round that finds few changes."""
+"""How far the disk reads ahead. This halves the duration of a round that finds few changes."""
 _DIGEST = Struct("<q")
-"""That of Python itself: SipHash with a random key. It is several times faster than SHA-256, and equal for different
-data once in 2**64 blocks."""
+"""The digest is Python's own hash: SipHash with a random key. It is several times faster than SHA-256, and collides
+once in 2**64 blocks."""
 _HOLE = _DIGEST.pack(0)
-"""Instead of the digest of a block without data."""
+"""Stands in for the digest of a block without data."""
 _UNKNOWN = _DIGEST.pack(-1)
-"""Instead of that of a block that was not sent. No digest is -1."""
+"""Stands in for the digest of a block that was not sent. No real digest is -1."""
 
 
 class LargeFiles:
@@ -31,16 +31,17 @@ class LargeFiles:
     def __init__(self, write: Callable[[bytes | memoryview], object]) -> None:
         self._write = write
         self._buffer = memoryview(mmap.mmap(-1, _AT_ONCE))
-        """For the hash of a view, Python also hashes what it is a part of. That costs nothing for a memory map."""
+        """A memory map, because Python hashes a view's underlying object along with the view, and that is free for a
+        map."""
         self._before: dict[int, bytearray] = {}
         self._now: dict[int, bytearray] = {}
 
     def begin(self) -> None:
-        """The next round begins."""
+        """Begin the next round."""
         self._before, self._now = self._now, {}
 
     def keep(self, inode: int) -> None:
-        """The file has not changed."""
+        """Keep the digests of a file that has not changed."""
         if inode in self._before:
             self._now[inode] = self._before[inode]
 
@@ -57,14 +58,15 @@ class LargeFiles:
         self._write(b"e" + SIZE.pack(size) + packed_attributes(found, file))
 
     def _send_hole(self, start: int, end: int, before: bytearray, now: bytearray) -> None:
-        """The receiver may still have data there."""
-        for offset in range(start, end, BLOCK) if before else ():
-            if _digest(before, offset) != _HOLE:
-                self._write(b"z" + PART.pack(offset, min(BLOCK, end - offset)))
+        """Record a hole, and have the receiver clear the blocks in which it may still have data."""
+        if before:
+            for offset in range(start, end, BLOCK):
+                if _digest(before, offset) != _HOLE:
+                    self._write(b"z" + PART.pack(offset, min(BLOCK, end - offset)))
         now.extend(bytes(-(-(end - start) // BLOCK) * _DIGEST.size))
 
     def _send_data(self, file: int, start: int, end: int, before: bytearray, now: bytearray) -> int:
-        """Returns where the next part begins."""
+        """Send the changed blocks of a range, and return where the next part begins."""
         while start < end:
             os.posix_fadvise(file, start + _AHEAD, _AT_ONCE, os.POSIX_FADV_WILLNEED)
             count = os.preadv(file, [self._buffer[: end - start]], start)
@@ -96,7 +98,7 @@ def _digest(digests: bytearray, offset: int) -> bytes:
 
 
 def _next_data(file: int, offset: int, size: int) -> tuple[int, int]:
-    """Begin and end of the next blocks with data."""
+    """Return the start and the end of the next blocks that contain data."""
     try:
         start = os.lseek(file, offset, os.SEEK_DATA)
         end = os.lseek(file, start, os.SEEK_HOLE)

@@ -1,4 +1,4 @@
-"""Makes a directory equal to that of the sender.
+"""Makes a directory equal to the sender's.
 
 Names are only used within open directories, so that no link leads out of this one.
 """
@@ -21,7 +21,7 @@ _SPARE = 256 * _MIB
 _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 _LABEL = "security.selinux"
-"""The system sets it by itself."""
+"""The system sets this attribute by itself."""
 
 
 class NoRoom(Exception):
@@ -31,8 +31,8 @@ class NoRoom(Exception):
 class Receiver:
     """Reads the records for the directory `root`. `read` returns exactly as many bytes as it is asked for.
 
-    journal: its file, if the directory belongs to the user. Otherwise, it was created for this copy. users, groups: the
-    numbers that differ here, by those of the sender.
+    journal: the journal's file, if the directory belongs to the user. Otherwise, it was created for this copy. users,
+    groups: the IDs that differ on this host, by the sender's IDs.
     """
 
     def __init__(
@@ -73,7 +73,7 @@ class Receiver:
             self._remove(name)
 
     def receive(self) -> None:
-        """One round. Everything is on disk afterwards."""
+        """Receive one round. Everything is on disk afterwards."""
         while (letter := self._read(1)) != b".":
             self._handlers[letter]()
         if self._journal is not None:
@@ -97,7 +97,8 @@ class Receiver:
         return name
 
     def _attributes(self) -> Attributes:
-        """Only root can give files to others. For -1, the owner stays the user of this program."""
+        """Read the next attributes. Only root can give files to others; an owner of -1 leaves the file with this
+        program's user."""
         found = read_attributes(self._read)
         if not self._may_give_away:
             return found._replace(uid=-1, gid=-1)
@@ -131,7 +132,7 @@ class Receiver:
         self._folder = inner
 
     def _leave(self) -> None:
-        """The attributes come last, because whatever happens in the directory changes its time."""
+        """Leave a directory, and set its attributes. They come last, because any change inside it updates its time."""
         _set(self._folder, self._attributes())
         if self._outer:
             os.close(self._folder)
@@ -201,7 +202,7 @@ def _write(file: int, data: bytes, offset: int) -> None:
 
 
 def _set(file: int, attributes: Attributes) -> None:
-    """A new file has inherited some from its directory."""
+    """Set the attributes of a file, which may have inherited others from its directory."""
     wanted = attributes.extended
     for name in os.listxattr(file):
         if name != _LABEL and not any(name == other for other, _ in wanted):

@@ -29,7 +29,7 @@ _OF_THIS_MACHINE = ("security.selinux", "security.ima", "security.evm")
 
 
 class Attributes(NamedTuple):
-    """Those of a file or directory. Access control lists are extended attributes, too."""
+    """The attributes of a file or directory. Access control lists are among the extended attributes."""
 
     mode: int
     uid: int
@@ -40,13 +40,13 @@ class Attributes(NamedTuple):
 
 
 def named(letter: bytes, name: str) -> bytes:
-    """The beginning of a record about a name."""
+    """Encode the beginning of a record about a name."""
     text = os.fsencode(name)
     return letter + NAME.pack(len(text)) + text
 
 
 def packed_attributes(found: os.stat_result, at: int | str) -> bytes:
-    """The attributes of an open file, or of what is at a path."""
+    """Encode the attributes of an open file, or of whatever is at a path."""
     extended = _extended(at)
     fixed = _ATTRIBUTES.pack(
         found.st_mode, found.st_uid, found.st_gid, found.st_atime_ns, found.st_mtime_ns, len(extended)
@@ -74,7 +74,7 @@ def _extended(at: int | str) -> list[tuple[bytes, bytes]]:
 
 
 def read_attributes(read: Callable[[int], bytes]) -> Attributes:
-    """The opposite. `read` returns exactly as many bytes as it is asked for."""
+    """Decode what `packed_attributes` has encoded. `read` returns exactly as many bytes as it is asked for."""
     mode, uid, gid, atime_ns, mtime_ns, count = _ATTRIBUTES.unpack(read(_ATTRIBUTES.size))
     extended = []
     for _ in range(count):

@@ -22,7 +22,7 @@ from .large_files import LARGE, LargeFiles
 from .records import LENGTH, NAME, SIZE, named, packed_attributes
 
 _GONE = (ENOENT, ENOTDIR, ELOOP, ENXIO)
-"""What was found is no longer there, or something else is."""
+"""The errors which mean that an entry has disappeared since it was listed, or was replaced by something else."""
 _TICK_NS = 1_000_000_000
 """Longer than the ticks of any file system's clock."""
 _UNSETTLED = 0
@@ -51,7 +51,7 @@ class Sender:
         self._is_settled = False
 
     def size(self) -> int:
-        """The bytes that all files have on disk."""
+        """Return how many bytes all files take on disk."""
         return self._size(self._root, {})
 
     def _size(self, folder: int, links: dict[int, None]) -> int:
@@ -76,7 +76,7 @@ class Sender:
         return total
 
     def send(self) -> None:
-        """One round."""
+        """Send one round."""
         self._began_ns, self._is_settled = self._now_ns() - _TICK_NS, False
         writing = Thread(target=self._settle, daemon=True)
         writing.start()
@@ -105,7 +105,9 @@ class Sender:
         for number, entry in enumerate(found):
             name = entry.name
             if number % _AHEAD == 0:
-                self._read_ahead(folder, [one for one in found[number : number + _AHEAD] if one.name not in before])
+                self._read_ahead(
+                    folder, [neighbour for neighbour in found[number : number + _AHEAD] if neighbour.name not in before]
+                )
             try:
                 now[name] = self._entry(folder, path, entry, before.get(name))
             except OSError as error:

@@ -17,13 +17,14 @@ from pathlib import Path
 from .system import Refused, opened, read_ioctl
 
 _NUMBERS = range(7000, 8000)
-"""Far from the devices of other programs, because the limit of discards outlasts an attachment."""
+"""The device numbers to use. They are far from other programs' devices, because a device's limit of discards outlasts
+an attachment."""
 _GET_STATUS, _SET_CAPACITY, _CONFIGURE, _ADD, _REMOVE = 0x4C05, 0x4C07, 0x4C0A, 0x4C80, 0x4C81
 _AUTOCLEAR, _DIRECT_IO = 4, 16
 _CONFIG = struct.Struct("=II52xI240x")
-"""Of `struct loop_config`: the file, the block size and the flags."""
+"""The fields of `struct loop_config` that are used: the file, the block size and the flags."""
 _STATUS = struct.Struct("=QQ216x")
-"""Of `struct loop_info64`: the device and the inode of the file."""
+"""The fields of `struct loop_info64` that are used: the device and the inode of the file."""
 _DEVICES = Path("/sys/block")
 
 

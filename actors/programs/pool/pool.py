@@ -22,9 +22,10 @@ _OPTIONS = "noatime,nodiscard,flushoncommit,max_inline=0"
 deadlock with inline extents."""
 _BUSY_S, _IDLE_S, _FAILED_S = 0.05, 0.25, 2.0
 _IDLE_TARGET_S = 1.0
-"""Without live data, space is reserved before it is needed."""
+"""The time between checks of a pool without live data. It can be long, because space is then reserved in advance."""
 _MAX_SKIPPED = 8
-"""Metadata and the disk change slowly, so they are only looked at after so many checks that found the same data."""
+"""Metadata and the disk change slowly, so they are skipped in up to this many checks while the amount of data stays the
+same."""
 _log = logging.getLogger("pool")
 
 
@@ -110,7 +111,8 @@ class Pool:
             try:
                 data_mib = self.space.data_mib()
                 idle_s = _IDLE_S if os.access(self.trees.live, os.F_OK) else _IDLE_TARGET_S
-                wait_s, skipped = _BUSY_S if data_mib > last_mib + 1 else idle_s, skipped + 1
+                wait_s = _BUSY_S if data_mib > last_mib + 1 else idle_s
+                skipped += 1
                 if data_mib != last_mib or skipped > _MAX_SKIPPED:
                     last_mib, skipped = data_mib, 0
                     self._make_room()

@@ -34,7 +34,7 @@ def answer_request(pools: HostPools, connection: socket.socket) -> None:
 
 
 class Request:
-    """What can be asked about the pool `name`."""
+    """The operations that the server can request for the pool `name`."""
 
     def __init__(self, pools: HostPools, name: str, connection: socket.socket, reader: BinaryIO) -> None:
         self._pools, self._name, self._connection, self._reader = pools, name, connection, reader

@@ -17,12 +17,12 @@ class Disk(NamedTuple):
 
     @property
     def spare_mib(self) -> int:
-        """What pools may take. The rest is for the engine, the system and Raftyard's log."""
+        """How much space pools may take. The rest is for the engine, the system and Raftyard's log."""
         return max(0, self.free_mib - min(self.total_mib // 20, 1024))
 
     @property
     def plenty_mib(self) -> int:
-        """What they may take before they need it."""
+        """How much space pools may take before they need it."""
         return max(0, self.free_mib - min(self.total_mib // 4, 20 * 1024))
 
     @property

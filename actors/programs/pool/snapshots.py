@@ -25,7 +25,8 @@ from .system import (
 )
 
 _TREE = "tree"
-"""A read-only subvolume cannot be moved, but a directory around it can."""
+"""The name of a snapshot's subvolume inside its directory. A read-only subvolume cannot be moved, but the directory
+can."""
 _STREAM_HEAD_SIZE, _COMMAND = 17, struct.Struct("<IHI")
 _END = _COMMAND.pack(0, 21, 0x9DC96C50)
 """The last command of every stream: its length, number and checksum."""
@@ -36,7 +37,7 @@ _WRITABLE, _READ_ONLY = struct.pack("=Q", 0), struct.pack("=Q", 2)
 
 
 class _Info(NamedTuple):
-    """Of `struct btrfs_ioctl_get_subvol_info_args`, as of the last committed transaction."""
+    """Fields of `struct btrfs_ioctl_get_subvol_info_args`, as of the last committed transaction."""
 
     generation: int
     """The last transaction that wrote any block of the subvolume's tree."""
@@ -141,7 +142,7 @@ class Snapshots:
         return _read_info(live).generation == info.generation
 
     def has_changed(self, live: Path, name: str) -> bool:
-        """Compare the live data with any snapshot, which is slower than `is_current`. In doubt, they differ."""
+        """Compare the live data with any snapshot, which is slower than `is_current`. If in doubt, report a change."""
         if name not in self.names():
             return True
         with self.scratch_tree() as tree:

@@ -21,7 +21,7 @@ _MAX_ZEROS_MIB, _MAX_ZEROS_S = 1024, 5.0
 _CALM_S = 60.0
 """A pool only shrinks to what its data has needed for this long."""
 _ALLOCATING = Lock()
-"""Two pools must not count on the same free space."""
+"""Keeps two pools from counting on the same free space."""
 
 
 def measure_disk(path: Path) -> Disk:
@@ -84,7 +84,7 @@ class Space:
         self._descriptors: dict[str, int] = {}
         self._lock = Lock()
         self._peak_mib, self._since_s = 0, time.monotonic()
-        """The most data that it has had or expected since then."""
+        """The most data that the pool has had or expected, and since when that is measured."""
 
     def used_mib(self) -> int:
         """Return the size of what has been written, with snapshots."""
@@ -137,7 +137,7 @@ class Space:
                 self._peak_mib, self._since_s = peak_mib, since_s  # The next step need not wait.
 
     def _cut_file(self, size_mib: int) -> None:
-        """The file system has to be smaller first, even after a power cut."""
+        """Shrink the file system, and then its file. A sync between the two keeps this order after a power cut."""
         run("btrfs", "filesystem", "resize", str(size_mib * MIB), self._mount)
         sync_file_system(self._mount)
         if measure_disk(self._mount).total_mib > size_mib:
@@ -159,7 +159,8 @@ class Space:
         return sum(map(self._read_counter, counters)) // MIB
 
     def _read_counter(self, name: str) -> int:
-        """Counters are read several times a second, so they stay open. That does not keep the pool mounted."""
+        """Read a counter of btrfs. Counters are read several times a second, so they stay open. That does not keep the
+        pool mounted."""
         if name not in self._descriptors:
             descriptor = self._descriptors[name] = os.open(f"{self._counters}/{name}", os.O_RDONLY)
             weakref.finalize(self, os.close, descriptor)

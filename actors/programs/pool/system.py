@@ -57,7 +57,7 @@ def sync_file_system(path: Path) -> None:
 
 
 def write_file(path: Path, text: str) -> None:
-    """Replace a file, so that a power cut leaves either content."""
+    """Replace a file, so that a power cut leaves either the old or the new content."""
     new = path.with_name(f"{path.name}.new")
     new.write_text(text, encoding="utf-8")
     sync_file(new)

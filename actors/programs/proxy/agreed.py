@@ -2,14 +2,14 @@
 
 VERSION = 5
 UNDERSTOOD = (3, 4, VERSION)
-"""Versions of the protocol in `control.py`. A program replaces a proxy with any other one, and clients are refused
-meanwhile. Since version 4, web programs learn the client's address."""
+"""The versions of the protocol in `control.py` that the server understands. It replaces a proxy that has any other
+version, and clients are refused meanwhile. Since version 4, web programs learn the client's address."""
 ENCRYPTS = 5
 """The first version that encrypts what it forwards to other hosts."""
 REVISION = 3
-"""Rises when the proxy learns something that the server relies on. An earlier one is replaced while its ports stay
-open. Since revision 1, it counts requests by path, since revision 2, it can use AES-SIV, and since revision 3, it
-recognizes the clients of domains."""
+"""Rises when the proxy learns something that the server relies on. A proxy with an earlier revision is replaced while
+its ports stay open. Since revision 1, it counts requests by path, since revision 2, it can use AES-SIV, and since
+revision 3, it recognizes the clients of domains."""
 SOURCES = "127.82.89."
 """What the addresses of the groups in `sticky.py` begin with. On Linux, every program can use them."""
 GROUPS = 128

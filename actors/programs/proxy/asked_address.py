@@ -17,14 +17,15 @@ _IN_PKTINFO = struct.Struct("@i4s4s")
 _IN6_PKTINFO = struct.Struct("@16sI")
 _LINK_LOCAL = b"\xfe\x80"
 SPACE = socket.CMSG_SPACE(_IN6_PKTINFO.size)
-"""For what comes with a datagram."""
+"""The buffer size for the ancillary data of a datagram."""
 
 Origin = tuple[tuple[int, int, bytes], ...]
 """What to send with an answer, so that it comes from the address that the client asked. Empty: there is only one."""
 
 
 def listens_to_all(listener: socket.socket) -> bool:
-    """Whether this socket has several addresses. If so, each datagram comes with the one that was asked."""
+    """Check whether a socket listens on all addresses. If so, each datagram comes with the address that the client
+    asked."""
     if sys.platform != "linux" or listener.getsockname()[0] not in ("0.0.0.0", "::"):
         return False
     if listener.family == socket.AF_INET6:
@@ -35,7 +36,7 @@ def listens_to_all(listener: socket.socket) -> bool:
 
 
 def origin_of(received: list[tuple[int, int, bytes]]) -> Origin:
-    """What to send with the answer to a datagram that came with this."""
+    """Convert the ancillary data of a datagram to the data that has to be sent with its answer."""
     for level, kind, data in received:
         if (level, kind) == (socket.IPPROTO_IP, _IP_PKTINFO):
             _, local, _ = _IN_PKTINFO.unpack(data)

@@ -1,6 +1,6 @@
 """Limits the number of simultaneous clients. Further ones wait, without keeping the event loop busy.
 
-A client needs two file descriptors, its own and that of its replica.
+A client needs two file descriptors, one for its own connection and one for the connection to its replica.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class Budget:
 
 
 def _raised_file_limit() -> int:
-    """The maximum number of open files, raised to what the system allows."""
+    """Raise the limit of open files as far as the system allows, and return it."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))

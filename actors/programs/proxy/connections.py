@@ -59,7 +59,7 @@ class Pipes:
         self._spare: list[tuple[int, int]] = []
 
     def take(self) -> tuple[int, int]:
-        """(read end, write end). Raises OSError if there are too many open files."""
+        """Return the read end and the write end of a free pipe. Raises OSError if there are too many open files."""
         if self._spare:
             return self._spare.pop()
         pipe = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
@@ -72,7 +72,7 @@ class Pipes:
         return pipe
 
     def give_back(self, pipe: tuple[int, int]) -> None:
-        """Return an empty pipe."""
+        """Put an empty pipe back for reuse."""
         if len(self._spare) < _SPARE_PIPES:
             self._spare.append(pipe)
         else:
@@ -80,7 +80,7 @@ class Pipes:
 
     @staticmethod
     def drop(pipe: tuple[int, int]) -> None:
-        """Return a pipe that may contain data."""
+        """Close a pipe that may still contain data."""
         os.close(pipe[0])
         os.close(pipe[1])
 
@@ -142,12 +142,12 @@ class Side:
         self.has_ended = False
         """It has closed its direction, so no more data will arrive."""
         self.passed = 0
-        """The number of bytes from it."""
+        """The number of bytes received from this side."""
         self.streak = 0
-        """The number of bytes from it since the other side last sent something."""
+        """The number of bytes received from this side since the other side last sent something."""
         self.heard_at = 0.0
         self.question = b""
-        """For a client: a request without an answer that can be repeated."""
+        """For a client: its unanswered request, if that can be repeated."""
         self.pipelines = False
         """For a client: it sends requests before it has the previous answers, so it stays with its replica."""
         self.head: bytearray | None = None
@@ -199,7 +199,8 @@ class Side:
         self.events = events
 
     def _read(self) -> None:
-        """While the other side has unsent data, nothing is read, which slows down the sender."""
+        """Read from this side, and pass the data on. Nothing is read while the other side has unsent data, which slows
+        down the sender."""
         other = self.other
         if self.may_move and self._begins_request():
             self.connection.move()
@@ -229,8 +230,9 @@ class Side:
         elif self.streak:
             self.end = _BUFFER[size - END_BYTES : size] if size >= END_BYTES else self._end_with(size)
         else:
-            # The first data after that of the client.
-            before, self.head = self.head, _BUFFER[: size if size < HEAD_BYTES else HEAD_BYTES]
+            # This is the replica's first data since the client sent some.
+            before = self.head
+            self.head = _BUFFER[: size if size < HEAD_BYTES else HEAD_BYTES]
             self.asked, other.question = other.question, b""
             if size > HEAD_BYTES:
                 self.end = _BUFFER[size - END_BYTES : size]
@@ -279,7 +281,7 @@ class Side:
         return introduce(_BUFFER, size, self.visitor) if self.visitor else size
 
     def _end_with(self, size: int) -> bytearray:
-        """The end of an answer whose last part is shorter than that."""
+        """Return the last bytes of an answer whose final part is too short to supply all of them."""
         before = self.head if self.head and self.streak == len(self.head) else self.end
         return (before + _VIEW[:size])[-END_BYTES:]
 
@@ -326,18 +328,19 @@ class Side:
             other._take_no_more()
 
     def _copy_instead(self, error: OSError) -> None:
-        """With too many open files, copy data for a while. If the system lacks splice, never try it again."""
+        """Fall back from splice to copying. With too many open files, copy data for a while. If the system lacks
+        splice, never try it again."""
         self.streak = 0
         if error.errno == errno.EINVAL:
             self.connection.shared.pipes.can_splice = False
 
     def _hold(self) -> None:
-        """The other side is slower."""
+        """Stop reading until the other side, which is slower, accepts data again."""
         self.watch(self.events & ~IN)
         self.other.watch(self.other.events | OUT)
 
     def _write(self) -> None:
-        """The other side accepts data again."""
+        """Send the waiting data, now that the socket accepts data again."""
         try:
             if self.unsent:
                 self.unsent = self.unsent[self.socket.send(self.unsent) :]
@@ -364,8 +367,8 @@ class Side:
         self.pipe = None
 
     def _take_no_more(self) -> None:
-        """It has disconnected, or accepts no more data. Data that it sent before, such as the reason, is still
-        forwarded."""
+        """Stop sending to this side, which has disconnected or accepts no more data. Whatever it sent before, such as
+        an error message, is still forwarded."""
         self.unsent = b""
         self.drop_pipe()
         self.other.has_ended = True
@@ -376,14 +379,14 @@ class Side:
             self.watch(IN)
 
     def drop_pipe(self) -> None:
-        """Including all data in it."""
+        """Close the pipe, and discard any data in it."""
         if self.pipe is not None:
             self.connection.shared.pipes.drop(self.pipe)
             self.pipe, self.piped = None, 0
 
     def _end(self) -> None:
-        """No more data will arrive from here. All of it was forwarded, because otherwise this side would not have
-        been read."""
+        """Handle the end of this side's data. All of it has been forwarded, because this side would not have been read
+        otherwise."""
         self.is_asking = False
         if self.other.is_asking and not self.connection.may_ask_again():
             self.connection.answer_hang_up()
@@ -453,16 +456,16 @@ class Connection:
         return self.shared.loop.now - server.heard_at < _PAUSE_S
 
     def can_splice(self) -> bool:
-        """The kernel cannot move data that has to be encrypted."""
+        """Whether the kernel can move the data, which it cannot if the data has to be encrypted."""
         sockets = self.client.socket, self.server.socket
-        return self.shared.pipes.can_splice and not any(isinstance(one, Tunnel) for one in sockets)
+        return self.shared.pipes.can_splice and not any(isinstance(stream, Tunnel) for stream in sockets)
 
     def is_unused(self) -> bool:
         """Whether no data was exchanged yet, so that another replica could be used."""
         return not self.client.heard_at and self.server.heard_at == self.began_at and not self.client.has_ended
 
     def move(self) -> None:
-        """The client continues with another replica. Its last data has not been read yet."""
+        """Hand the client over to another replica. Its latest data has not been read yet."""
         self.client.watch(0)
         self.close(self.server)
         client = self.client.socket
@@ -474,8 +477,8 @@ class Connection:
         return bool(self.client.question) and not (was_repeated or self.client.has_ended or self.server.has_ended)
 
     def ask_again(self) -> bool:
-        """The replica has ended without an answer, so another one gets the request, only once, because the request
-        may have caused the failure."""
+        """Send the request to another replica, because this one has ended without an answer. This happens only once,
+        because the request may have caused the failure."""
         if not self.may_ask_again():
             return False
         self.client.watch(0)
@@ -502,7 +505,7 @@ class Connection:
             counts.overdue += waited_s > OVERDUE_S
 
     def count_if_unanswered(self) -> None:
-        """Count such a request as unanswered, but only once."""
+        """Count a waiting request as unanswered, but only once."""
         if self._waited_s() >= SLOW_S and self.client.heard_at > self.counted_at:
             self.counted_at = self.client.heard_at
             self.replica.traffic.counts_for(self.replica.address, self.client.request).unanswered += 1
@@ -524,7 +527,8 @@ class Connection:
         return 0.0 if is_upgraded or is_incomplete else self.shared.loop.now - client.heard_at
 
     def abort(self) -> None:
-        """The replica is gone. A reset tells the client that what it has received may be incomplete."""
+        """Reset the client's connection, because the replica is gone. The reset tells the client that what it has
+        received may be incomplete."""
         if self.client.is_asking:
             self.answer_hang_up()
             return
@@ -533,7 +537,7 @@ class Connection:
         self.close()
 
     def idle_s(self) -> float:
-        """The time since the last data."""
+        """Return the time since either side last sent data."""
         return self.shared.loop.now - max(self.client.heard_at, self.server.heard_at)
 
     def close(self, *sides: Side) -> None:

@@ -56,19 +56,23 @@ class OpenPorts:
     """All published ports. `inherited` are the sockets of a proxy that this one replaces."""
 
     def __init__(self, shared: Shared, inherited: Sequence[socket.socket] = ()) -> None:
-        self._inherited = [one for one in inherited if one.family != socket.AF_UNIX]
-        self._predecessors = [one for one in inherited if one.family == socket.AF_UNIX]
+        self._inherited = [
+            inherited_socket for inherited_socket in inherited if inherited_socket.family != socket.AF_UNIX
+        ]
+        self._predecessors = [
+            inherited_socket for inherited_socket in inherited if inherited_socket.family == socket.AF_UNIX
+        ]
         self.let_go: Callable[[], None] = lambda: None
-        """Make room for another proxy."""
+        """Called to make room for another proxy."""
         self.programs = 0
-        """Connections from the program."""
+        """The number of connections from the program."""
         self._unused_sweeps = 0
         self._shared = shared
         self._open: dict[PortKey, StreamPort | DatagramPort] = {}
         self._closed: list[StreamPort | DatagramPort] = []
-        """Ports that still have clients."""
+        """The closed ports that still have clients."""
         self._here: PortsHere = {}
-        """For clients from other hosts."""
+        """The ports that serve clients from other hosts."""
         self._gate: HostGate | None = None
         self._memo = ""
         self._pulse = 0
@@ -111,12 +115,14 @@ class OpenPorts:
     def retire(self, program: socket.socket) -> None:
         """Send the program the sockets for a successor. New clients wait in their queues until it runs. Raises OSError
         before anything has changed."""
-        listeners = [one for port in self._open.values() if isinstance(port, StreamPort) for one in port.listeners]
+        listeners = [
+            listener for port in self._open.values() if isinstance(port, StreamPort) for listener in port.listeners
+        ]
         successor, its_end = socket.socketpair(type=socket.SOCK_SEQPACKET)
         successor.setblocking(False)
         with its_end:
-            for one in (its_end, *listeners, *([self._gate.listener] if self._gate else [])):
-                socket.send_fds(program, [b" "], [one.fileno()])
+            for passed_socket in (its_end, *listeners, *([self._gate.listener] if self._gate else [])):
+                socket.send_fds(program, [b" "], [passed_socket.fileno()])
         for key, port in self._open.items():
             if isinstance(port, StreamPort):
                 port.retire(partial(pass_client, successor, key))
@@ -138,7 +144,8 @@ class OpenPorts:
             client.close()
 
     def _traffic(self) -> dict[str, Any]:
-        """Of all TCP ports, by name. Clients from other hosts are counted there, except that a replica refuses them."""
+        """Return the traffic of all TCP ports, by name. A client from another host is counted on that host, unless a
+        replica refuses it."""
         found: dict[str, Traffic] = {}
         for port in self._open.values():
             if isinstance(port, StreamPort):
@@ -157,7 +164,8 @@ class OpenPorts:
         return [*self._open.values(), *self._here.values(), *self._closed]
 
     def _serve(self, wanted: list[dict[str, Any]], is_complete: bool) -> list[dict[str, Any]]:
-        """First close ports, then open others, because a port may move from one address to another."""
+        """Serve the wanted ports. Ports are closed before others are opened, because a port may move from one address
+        to another."""
         if is_complete:
             named = {_key(port) for port in wanted}
             for key in [key for key in self._open if key not in named]:
@@ -168,16 +176,17 @@ class OpenPorts:
             for name in [name for name in self._here if name not in names]:
                 self._here[name].close()
                 self._closed.append(self._here.pop(name))
-        for one in wanted:
-            here = self._here.get(one["name"])
+        for wanted_port in wanted:
+            here = self._here.get(wanted_port["name"])
             if here is None:
-                here = self._here[one["name"]] = self._port(one["protocol"], [])
-            here.serve(_replicas(one))
-            _name_replicas(here.replicas.current, one.get("names", ()))
+                here = self._here[wanted_port["name"]] = self._port(wanted_port["protocol"], [])
+            here.serve(_replicas(wanted_port))
+            _name_replicas(here.replicas.current, wanted_port.get("names", ()))
         return [self._serve_one(port) for port in wanted]
 
     def _open_gate(self, wanted: dict[str, Any] | None) -> None:
-        """If the port is taken, another one will do, because the other hosts are told which it is."""
+        """Open the gate for other hosts. If its port is taken, any other will do, because the hosts are told which it
+        is."""
         gate = self._gate
         if gate is not None and (wanted is None or wanted["host"] != gate.address[0]):
             gate.close()
@@ -234,9 +243,11 @@ class OpenPorts:
         return bool(self._open) and not (is_busy or any(port.replicas.sessions() for port in self._all()))
 
     def probe(self) -> None:
-        """One round of probes, and what follows from it."""
+        """Run one round of probes, and act on the results."""
         ports = self._all()
-        self._shared.probes.ask(one for port in ports for one in (*port.replicas.current, *port.replicas.leaving))
+        self._shared.probes.ask(
+            replica for port in ports for replica in (*port.replicas.current, *port.replicas.leaving)
+        )
         for port in ports:
             port.reroute()
 
@@ -291,7 +302,7 @@ class Talk:
         self._loop.add(connection.fileno(), IN, self)
 
     def ready(self, events: int) -> None:
-        """A request, or a part of one."""
+        """Read a request, or a part of one."""
         try:
             heard = self._socket.recv(1 << 20)
         except OSError:

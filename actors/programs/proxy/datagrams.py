@@ -24,21 +24,21 @@ _Client = tuple[socket.socket, Any, Origin, Channel | None]
 encrypted if another host has forwarded it."""
 _LARGEST = 1 << 16
 _AT_ONCE = 64
-"""The number of datagrams to process before the turn of other sockets."""
+"""The number of datagrams to process before other sockets get their turn."""
 _ANSWER_S = 1.0
 """UDP answers have no defined end, so a replica may still be answering if it received a datagram within this time."""
 
 
 class DatagramPort:
-    """One UDP port, on all of its addresses. Without any, it only gets datagrams from other hosts."""
+    """One UDP port, on all of its addresses. If it has no address, it only gets datagrams from other hosts."""
 
     def __init__(self, shared: Shared, sockets: list[socket.socket]) -> None:
         self.shared = shared
         self.replicas = PortReplicas(shared.loop, _never, shared.probes.silent)
         self.sessions: dict[_Client, _Session] = {}
         self._sockets = sockets
-        for one in sockets:
-            shared.loop.add(one.fileno(), IN, receiver_for(self, one))
+        for listener in sockets:
+            shared.loop.add(listener.fileno(), IN, receiver_for(self, listener))
 
     def serve(self, addresses: list[Address]) -> None:
         """Set the replicas for new clients. Version 1 of the PROXY protocol does not support datagrams."""
@@ -58,7 +58,8 @@ class DatagramPort:
             session.send(data)
 
     def _begin(self, client: _Client) -> _Session | None:
-        """None if there is no replica. The datagram is lost, which UDP allows."""
+        """Begin a client's session. Returns None if there is no replica; the datagram is then lost, which UDP
+        allows."""
         replica = self.replicas.choose()
         if replica is None:
             return None
@@ -76,7 +77,7 @@ class DatagramPort:
         return session
 
     def reroute(self) -> None:
-        """Clients of a silent host go to another one with their next datagram."""
+        """Rank the replicas again, so that the clients of a silent host go to another one with their next datagram."""
         self.replicas.rank()
 
     def sweep(self) -> None:
@@ -88,12 +89,12 @@ class DatagramPort:
     def close(self) -> None:
         for session in list(self.sessions.values()):
             session.close()
-        for one in self._sockets:
-            self.shared.loop.close(one)
+        for listener in self._sockets:
+            self.shared.loop.close(listener)
 
 
 def _never(client: Stream, question: bytes) -> None:
-    """UDP does not notify a client that its replica has ended. Its next datagram goes to another one."""
+    """Do nothing: UDP does not tell a client that its replica has ended. Its next datagram goes to another replica."""
 
 
 class _Port(Protocol):
@@ -101,7 +102,7 @@ class _Port(Protocol):
 
 
 def receiver_for(port: _Port, listener: socket.socket) -> _Receiver | _AllReceiver:
-    """Return what passes the datagrams of this socket to the port."""
+    """Return the handler that passes the datagrams of this socket to the port."""
     return _AllReceiver(port, listener) if listens_to_all(listener) else _Receiver(port, listener)
 
 
@@ -113,7 +114,7 @@ class _Receiver:
         self._socket = socket
 
     def ready(self, events: int) -> None:
-        """Datagrams from clients."""
+        """Receive datagrams from clients."""
         for _ in range(_AT_ONCE):
             try:
                 data, client = self._socket.recvfrom(_LARGEST)
@@ -132,7 +133,7 @@ class _AllReceiver:
         self._socket = socket
 
     def ready(self, events: int) -> None:
-        """Datagrams from clients."""
+        """Receive datagrams from clients."""
         for _ in range(_AT_ONCE):
             try:
                 data, more, _, client = self._socket.recvmsg(_LARGEST, SPACE)
@@ -179,7 +180,7 @@ class _Session:
                 self._refused(error)
 
     def ready(self, events: int) -> None:
-        """An answer of the replica."""
+        """Forward the replica's answers to the client."""
         for _ in range(_AT_ONCE):
             try:
                 data = self._asked.recv(_LARGEST)

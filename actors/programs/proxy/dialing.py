@@ -27,10 +27,10 @@ FORWARD_S = 4.0
 WAIT_S = 10.0
 """How long a client waits while no replica can be reached."""
 WAIT_AGAIN_S = 1.0
-"""How long it waits for replicas that have not accepted anybody since another client waited for them in vain."""
+"""How long a client waits if another one has already waited in vain for these replicas, and they have accepted nobody
+since."""
 MOST_OPENING = 32
-"""The number of tunnels to open to a host at once. In a rush, all handshakes would otherwise take too long, and be in
-vain."""
+"""How many tunnels are opened to a host at once. Without a limit, all handshakes would time out in a rush."""
 _RETRY_S = 0.1
 _GIVES_UP_MS = 30_000
 """If data is not acknowledged for this long, the connection is closed, because the replica has disappeared."""
@@ -53,7 +53,7 @@ class Dialer:
         """Gives a client to the proxy that has replaced this one, and returns whether that worked."""
 
     def connect(self, client: Stream, question: bytes) -> None:
-        """Find a replica for a client, and for a request that another one has not answered."""
+        """Find a replica for a client. `question` is a request that a previous replica has not answered."""
         if self.pass_on is not None and not question and type(client) is socket.socket and self.pass_on(client):
             self.loop.close_shared(client)
             return
@@ -61,22 +61,24 @@ class Dialer:
         _Dial(self, client, question).go()
 
     def sticky(self, group: str, tried: tuple[Replica, ...] = ()) -> Replica | None:
-        """The replica of a group, among those that answer."""
+        """Choose the replica for a group with sticky sessions, among the replicas that answer."""
         self.has_groups = True
         silent, now = self.shared.probes.silent, self.loop.now
-        answering = [one for one in self.replicas.current if one.address not in silent and one.avoid_until <= now]
-        untried = [one for one in answering if one not in tried]
+        answering = [
+            replica for replica in self.replicas.current if replica.address not in silent and replica.avoid_until <= now
+        ]
+        untried = [replica for replica in answering if replica not in tried]
         return replica_of(group, untried, self.shared.own_gate, self.shared.known_as)
 
     def wait(self, dial: _Dial) -> None:
-        """No replica can be reached at the moment."""
+        """Let a client wait, because no replica can be reached at the moment."""
         if not self._waiting:
             self.loop.after(_RETRY_S, self.try_waiting)
         self._waiting.append(dial)
 
     def replace(self, addresses: list[Address]) -> None:
-        """Set the replicas for new clients, including those whose connection was not accepted yet: a replica that has
-        ended never accepts, and may not refuse either."""
+        """Set the replicas for new clients, and for clients whose connection has not been accepted yet. A replica that
+        has ended never accepts, and may not refuse either."""
         self.replicas.replace(addresses)
         for dial in list(self._dialing):
             if dial.replica is not None and dial.replica.left_at is not None:
@@ -84,7 +86,7 @@ class Dialer:
         self.try_waiting()
 
     def try_waiting(self) -> None:
-        """A replica may be reachable again."""
+        """Try the waiting clients again, because a replica may have become reachable."""
         waiting, self._waiting = self._waiting, []
         for dial in waiting:
             dial.go()
@@ -122,7 +124,7 @@ class Dialer:
                 dial.go_elsewhere()
 
     def close(self) -> None:
-        """The port is closed, so waiting clients will never get a replica."""
+        """Give up on the waiting clients, who will never get a replica now that the port is closed."""
         waiting, self._waiting = self._waiting, []
         for dial in (*waiting, *self._dialing):
             dial.give_up()
@@ -157,7 +159,7 @@ class _Dial:
         self.ask(replica)
 
     def ask(self, replica: Replica) -> None:
-        """Connect to the replica, or to the other host, for which a free tunnel is best."""
+        """Connect to a replica or to another host. For a host, a free tunnel is preferred."""
         self.asked_at = self.dialer.loop.now
         if replica.pass_ is None or not replica.pass_.certificate:
             self._connect(replica)
@@ -191,7 +193,7 @@ class _Dial:
         dialer.loop.add(asked.fileno(), OUT, self)
 
     def ready(self, events: int) -> None:
-        """The replica has accepted or refused the connection, or the other host has said something."""
+        """Continue after the replica has accepted or refused the connection, or the other host has sent something."""
         assert self.replica is not None
         refused = 0 if self.socket is None else self.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if refused:
@@ -244,7 +246,7 @@ class _Dial:
         self.go()
 
     def failed(self, reason: str) -> None:
-        """Continue with the next one."""
+        """Record the failure, and continue with the next replica."""
         assert self.replica is not None
         self._hang_up()
         self.dialer.replicas.failed(self.replica, reason)
@@ -266,7 +268,7 @@ class _Dial:
         self.socket = self.forwarding = None
 
     def _wait(self) -> None:
-        """All replicas were tried. Start again with the first one in a moment."""
+        """Wait a moment, and then start again with the first replica, because all have been tried."""
         self.tried = ()
         current = self.dialer.replicas.current
         if isinstance(self.client, Forwarded):
@@ -282,14 +284,14 @@ class _Dial:
 
 
 def _deadline(dial: _Dial, replica: Replica) -> float:
-    """Clients in a queue wait as long as it moves."""
+    """Return when an attempt to connect times out. Clients in a queue keep waiting as long as it moves."""
     if dial in replica.queued:
         return max(dial.asked_at, replica.connected_at) + WAIT_S
     return dial.asked_at + (CONNECT_S if replica.pass_ is None else FORWARD_S)
 
 
 def _introduction(client: Stream) -> bytes:
-    """The address of the client in the format of the PROXY protocol, version 1."""
+    """Return the address of the client in the format of the PROXY protocol, version 1."""
     if isinstance(client, Forwarded):
         return client.introduction
     assert isinstance(client, socket.socket)

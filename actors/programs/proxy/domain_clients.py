@@ -59,7 +59,8 @@ def header_naming(name: str) -> bytes:
 
 
 def skip_interim_answers(buffer: bytearray, size: int) -> int:
-    """Return where the final answer begins, after those such as `100 Continue`. That is `size` if it has not begun."""
+    """Return where the final answer begins, after any interim answers such as `100 Continue`. That is `size` if it has
+    not begun."""
     start = 0
     while INTERIM.match(buffer, start, size):
         end = buffer.find(END_OF_HEADERS, start, size)

@@ -13,7 +13,7 @@ _NONCE, _TAG = 16, 16
 
 
 class EarlierCipher:
-    """Has the methods of `SivCipher`."""
+    """The earlier cipher, with the same methods as `SivCipher`."""
 
     def __init__(self, key: str) -> None:
         # Imported on first use, because they load OpenSSL, and most proxies forward nothing.

@@ -34,7 +34,7 @@ class Channel(NamedTuple):
 
     @classmethod
     def of(cls, key: str, question: bytes) -> Channel:
-        """The one that an envelope claims to belong to."""
+        """Return the channel to which an envelope claims to belong."""
         return cls(key, question[1 : 1 + _CHANNEL], question.startswith(WITH_SIV[QUESTION]))
 
     def seal(self, direction: bytes, data: bytes) -> bytes:
@@ -42,7 +42,7 @@ class Channel(NamedTuple):
         return header + _make_cipher(self.key, self.uses_siv).encrypt(header, data)
 
     def open(self, direction: bytes, envelope: bytes) -> bytes | None:
-        """None if it was changed, or not sealed for this channel and direction."""
+        """Decrypt an envelope. Returns None if it was changed, or was not sealed for this channel and direction."""
         header = self._make_header(direction)
         if not envelope.startswith(header):
             return None

@@ -30,24 +30,24 @@ if TYPE_CHECKING:
 NONCE = 16
 _CONNECTED = b"+"
 _DATAGRAM = b"datagram"
-"""Takes the place of the random bytes."""
+"""Takes the place of the gate's random bytes in the signature of a datagram."""
 _MAC = 64
 
 
 def authentication(key: str, nonce: bytes, request: bytes) -> bytes:
-    """Proves that the sender knows the key."""
+    """Compute the code that proves that the sender knows the key."""
     import hmac  # Imported on first use, because it loads OpenSSL, and most proxies forward nothing.
 
     return hmac.digest(key.encode(), nonce + request, "sha256").hex().encode()
 
 
 def signed(key: str, request: bytes) -> bytes:
-    """A datagram for the gate of a host with an earlier version."""
+    """Sign a datagram for the gate of a host with an earlier version."""
     return authentication(key, _DATAGRAM, request) + request
 
 
 def verified(key: str, datagram: bytes) -> bytes | None:
-    """The request in a `signed` datagram. None if the sender does not know the key."""
+    """Return the request in a `signed` datagram, or None if the sender does not know the key."""
     import hmac  # See `authentication`.
 
     proof, request = datagram[:_MAC], datagram[_MAC:]
@@ -63,16 +63,16 @@ class Forwarded:
 
 
 class ForwardedSocket(socket.socket, Forwarded):
-    """From a host with an earlier version."""
+    """A client forwarded by a host with an earlier version, which does not encrypt."""
 
 
 class ForwardedTunnel(Tunnel, Forwarded):
-    """From any other host."""
+    """A client forwarded through an encrypted tunnel."""
 
 
 def confirm(client: Stream) -> None:
-    """A replica is connected. If another host has forwarded the client, it is told once, even if the client moves to
-    another replica later."""
+    """Tell the host that has forwarded a client, if any, that a replica is connected. It is only told once, even if the
+    client moves to another replica later."""
     if isinstance(client, Forwarded) and not client.is_confirmed:
         client.is_confirmed = True
         try:
@@ -86,7 +86,7 @@ class Forwarding:
 
     def __init__(self, loop: Loop, spares: SpareTunnels, gate: Stream, access: Pass, introduction: bytes) -> None:
         self.gate = gate
-        """What carries the client, and has to be closed if this fails."""
+        """The connection that carries the client. It has to be closed if the forwarding fails."""
         self.is_reused = isinstance(gate, Tunnel)
         self._loop = loop
         self._spares = spares

@@ -23,14 +23,14 @@ if TYPE_CHECKING:
 _ANSWER_S = 5.0
 """How long the other side may take to prove that it knows the key."""
 _MOST_UNVERIFIED = 1024
-"""The number of connections that may be about to do so."""
+"""How many connections may be waiting to prove that they know the key."""
 _LONGEST = 2048
 PortsHere = dict[str, StreamPort | DatagramPort]
 """The published ports by name, with the replicas of this host only."""
 
 
 class Keys(NamedTuple):
-    """`key` is known to all admitted hosts, and `private_key`, that of the certificate, only to this one."""
+    """The keys of a gate. All admitted hosts know `key`, but only this host knows the certificate's `private_key`."""
 
     key: str
     certificate: str
@@ -64,7 +64,8 @@ class HostGate:
         _UnverifiedClient(self, client).greet()
 
     def _asked_again(self, tunnel: Tunnel) -> None:
-        """The key is checked for each client, because it changes when a host is removed."""
+        """Verify the next client in a tunnel. The key is checked for each client, because it changes when a host is
+        removed."""
         assert isinstance(tunnel, ForwardedTunnel)
         if self._is_closed:
             self.loop.close(tunnel.tls)
@@ -72,7 +73,7 @@ class HostGate:
             _UnverifiedClient(self, tunnel).ready(IN)
 
     def admit(self, client: ForwardedSocket | ForwardedTunnel, request: bytes) -> None:
-        """A client that comes from another host of the cluster."""
+        """Pass a client from another host of the cluster to the port that it requests."""
         name, _, client.introduction = request.partition(b" ")
         client.is_confirmed = False
         port = self._ports.get(name.decode())
@@ -82,7 +83,7 @@ class HostGate:
             self.loop.close(client)
 
     def received(self, listener: socket.socket, client: Any, datagram: bytes, origin: Origin = ()) -> None:
-        """A datagram from another host, which has a socket for each of its clients."""
+        """Handle a datagram from another host, which has a socket for each of its clients."""
         is_sealed = datagram.startswith((QUESTION, WITH_SIV[QUESTION]) if self.keys.has_siv else QUESTION)
         channel = Channel.of(self.keys.key, datagram) if is_sealed else None
         request = verified(self.keys.key, datagram) if channel is None else channel.open(QUESTION, datagram)
@@ -121,7 +122,7 @@ class _UnverifiedClient:
         gate.unverified[self] = None
 
     def greet(self) -> None:
-        """A new connection."""
+        """Greet a new connection."""
         self._nonce = os.urandom(NONCE)
         self._gate.loop.add(self._client.fileno(), IN, self)
         try:
@@ -130,7 +131,8 @@ class _UnverifiedClient:
             self.refuse()
 
     def ready(self, events: int) -> None:
-        """A part of the handshake or of the request. Nothing else is sent before the answer."""
+        """Read a part of the handshake or of the request. The other side sends nothing else before it has the
+        answer."""
         try:
             if isinstance(self._client, ForwardedTunnel):
                 self._hear_in_tunnel(self._client)
@@ -172,7 +174,7 @@ class _UnverifiedClient:
             self._gate.admit(tunnel, request)
 
     def _is_proven(self, proof: bytes, expected: bytes) -> bool:
-        """Either way, this object is done with the connection."""
+        """Check the other side's proof. Whatever the result, this object is done with the connection."""
         import hmac  # See `authentication`.
 
         if not hmac.compare_digest(proof, expected):

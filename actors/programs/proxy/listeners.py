@@ -25,10 +25,10 @@ ANSWERED_S = 60.0
 UNANSWERED_S = 5.0
 """Clients that wait for an answer are disconnected once their replica's host has been unreachable for this long."""
 GONE_S = 15.0
-"""After this time, all others are. Their connections survive shorter interruptions."""
+"""After this time, all other clients are disconnected, too. Their connections survive shorter interruptions."""
 _BACKLOG = 1024
 _AT_ONCE = 64
-"""The number of clients to accept before the turn of other sockets."""
+"""The number of clients to accept before other sockets get their turn."""
 TRIES = 20
 """How often to look for a free port."""
 _OUT_OF_FILES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
@@ -44,8 +44,8 @@ class PortProblem(Exception):
 def open_sockets(
     hosts: list[str], port: int, protocol: str, preferred: int = 0, inherited: list[socket.socket] | None = None
 ) -> list[socket.socket]:
-    """Sockets that listen on the same port of each address; 0 = any port that is free on all of them, which is the
-    preferred one if possible. Those that are among the `inherited` ones are taken from there.
+    """Open a socket on the same port of each address. Port 0 means any port that is free on all of them, if possible
+    the preferred one. Matching `inherited` sockets are reused.
 
     The first address must exist. Others are omitted if this machine does not support their address family. Raises
     PortProblem.
@@ -62,20 +62,22 @@ def open_sockets(
                         raise
             return sockets
         except OSError as error:
-            for one in sockets:
-                one.close()
+            for opened in sockets:
+                opened.close()
             problem = _problem(error, hosts[0], port)
     raise PortProblem(problem)
 
 
 def _take(inherited: list[socket.socket], host: str, port: int, protocol: str) -> socket.socket | None:
     kind = socket.SOCK_STREAM if protocol == "tcp" else socket.SOCK_DGRAM
-    for one in inherited:
-        address, number = one.getsockname()[:2]
-        if (one.type, number) == (kind, port) and any(address == at[4][0] for at in socket.getaddrinfo(host, port)):
-            inherited.remove(one)
-            one.setblocking(False)
-            return one
+    for listener in inherited:
+        address, number = listener.getsockname()[:2]
+        if (listener.type, number) == (kind, port) and any(
+            address == at[4][0] for at in socket.getaddrinfo(host, port)
+        ):
+            inherited.remove(listener)
+            listener.setblocking(False)
+            return listener
     return None
 
 
@@ -99,7 +101,7 @@ def _open(host: str, port: int, protocol: str) -> socket.socket:
 
 
 def _set_for_clients(listener: socket.socket) -> None:
-    """Accepted connections inherit these options."""
+    """Set the options that accepted connections inherit from the listener."""
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in _KEEPALIVE:
@@ -122,7 +124,7 @@ def _problem(error: OSError, host: str, port: int) -> str:
 
 
 class StreamPort:
-    """One TCP port, on all of its addresses. Without any, it only gets clients from other hosts."""
+    """One TCP port, on all of its addresses. If it has no address, it only gets clients from other hosts."""
 
     def __init__(self, shared: Shared, sockets: list[socket.socket]) -> None:
         self._dialer = Dialer(shared)
@@ -131,7 +133,7 @@ class StreamPort:
         self._shared = shared
         self._rank = ""
         self.listeners = sockets
-        self._acceptors = [Acceptor(shared, self._accepted, one) for one in sockets]
+        self._acceptors = [Acceptor(shared, self._accepted, listener) for listener in sockets]
 
     def _accepted(self, client: socket.socket) -> None:
         self.replicas.traffic.connections += 1
@@ -151,7 +153,8 @@ class StreamPort:
         self.reroute()
 
     def follow_primary(self, rank: str) -> None:
-        """The current replica is the primary with this rank. Earlier ones will not answer their clients."""
+        """Record that the current replica is the primary with this rank. Earlier primaries will not answer their
+        clients."""
         if rank > self._rank:
             for replica in self.replicas.leaving:
                 for connection in tuple(replica.sessions):
@@ -178,14 +181,14 @@ class StreamPort:
             self._keep_groups()
 
     def _keep_groups(self) -> None:
-        """Connections with sticky sessions move if their group has another replica, and for no other reason."""
+        """Move a connection with a sticky session if its group now has another replica, and for no other reason."""
         replica_of = cache(self._dialer.sticky)
         for connection in self.replicas.sessions():
             if (group := group_of(connection.client.socket)) and (replica := replica_of(group)):
                 connection.client.may_move = replica is not connection.replica
 
     def _rescue(self, host: Replica) -> None:
-        """Nothing tells the clients of a silent host that it will not answer them."""
+        """Rescue the clients of a silent host, because nothing else would tell them that it will not answer."""
         unreachable_s, has_better = self._shared.probes.unreachable_s(host), self.replicas.has_better(host)
         for connection in tuple(host.sessions):
             if has_better or unreachable_s >= UNANSWERED_S:
@@ -198,8 +201,8 @@ class StreamPort:
                 connection.abort()
 
     def _balance(self) -> None:
-        """HTTP clients keep their connections, a web server for hours, and new replicas would get none of them. Those
-        that a replica has beyond its share therefore move with their next request."""
+        """Move the connections that a replica has beyond its share, each with its next request. HTTP clients keep their
+        connections, a web server even for hours, so new replicas would otherwise get none of them."""
         replicas = self.replicas.preferred
         share = -(-sum(len(replica.sessions) for replica in replicas) // max(1, len(replicas)))
         for replica in replicas:
@@ -208,7 +211,7 @@ class StreamPort:
                     connection.client.may_move = True
 
     def traffic(self) -> Traffic:
-        """Including connections that are still open."""
+        """Return the port's traffic, including connections that are still open."""
         total = Traffic()
         total.add(self.replicas.traffic)
         for connection in self.replicas.sessions():
@@ -228,12 +231,17 @@ class StreamPort:
         for connection in self.replicas.sessions():
             if connection.idle_s() > OVERDUE_S:
                 connection.count_if_unanswered()
-            server, client = connection.server.has_ended, connection.client.has_ended
-            if connection.idle_s() > (ANSWERED_S if server else HALF_CLOSED_S if client else IDLE_S):
+            if connection.server.has_ended:
+                limit_s = ANSWERED_S
+            elif connection.client.has_ended:
+                limit_s = HALF_CLOSED_S
+            else:
+                limit_s = IDLE_S
+            if connection.idle_s() > limit_s:
                 connection.close()
 
     def retire(self, pass_on: Callable[[socket.socket], bool]) -> None:
-        """Accept no more clients, and pass on those that can move. The others keep their replicas."""
+        """Accept no more clients, and pass on the clients that can move. The others keep their replicas."""
         while self._acceptors:
             self._acceptors.pop().close()
         self._dialer.pass_on = pass_on
@@ -281,7 +289,7 @@ class Acceptor:
                 self._shared.loop.say(last_error())
 
     def _pause(self, reason: str) -> None:
-        """Not watched until there is room, because waiting clients would keep the loop busy."""
+        """Stop watching the listener until there is room, because waiting clients would keep the loop busy."""
         self._shared.loop.remove(self._listener.fileno())
         self._shared.budget.pause(self._resume, reason)
 

@@ -13,7 +13,7 @@ IN, OUT = 1, 4
 """The events to wait for. epoll and poll use the same numbers. Errors and hang-ups are always reported."""
 
 _IDLE_S = 2.0
-"""The interval of periodic work while it has nothing to do."""
+"""The interval of periodic work while the proxy has nothing to do."""
 _SAME_LINE_S = 10.0
 
 
@@ -21,7 +21,7 @@ class Handler(Protocol):
     """The handler of a socket."""
 
     def ready(self, events: int) -> None:
-        """The socket is ready, or the other side has disconnected."""
+        """Called when the socket is ready, or the other side has disconnected."""
         ...
 
 

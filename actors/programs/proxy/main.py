@@ -63,7 +63,7 @@ class _Door:
         ports.let_go = self._let_go
         self._shared = shared
         self._path = os.path.join(folder, "control")
-        # The path of a Unix socket is limited to 107 bytes, unlike that of a data directory.
+        # The path of a Unix socket is limited to 107 bytes, but a data directory can have a longer one.
         os.chdir(folder)
         if os.path.lexists("control"):
             os.unlink("control")
@@ -76,7 +76,7 @@ class _Door:
         shared.loop.every(_LOOK_S, self._look)
 
     def ready(self, events: int) -> None:
-        """The program has restarted."""
+        """Accept a connection from the program, which has restarted."""
         try:
             connection, _ = self._socket.accept()
         except OSError:
@@ -84,7 +84,7 @@ class _Door:
         Talk(self._ports, self._shared, connection, ended=lambda: None)
 
     def _let_go(self) -> None:
-        """Another proxy may take over. Existing clients stay here until they are done."""
+        """Let another proxy take over. Existing clients stay here until they are done."""
         if self._lock < 0:
             return
         os.unlink("control")

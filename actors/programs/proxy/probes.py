@@ -32,12 +32,14 @@ class Probes:
         self._targets: dict[Endpoint, _Target] = {}
 
     def ask(self, replicas: Iterable[Replica]) -> None:
-        """One round, given the replicas of all ports."""
+        """Run one round of probes, given the replicas of all ports."""
         before, self._targets = self._targets, {}
-        for one in replicas:
-            is_used_host = one.pass_ is not None and (one.sessions or one.dials)
-            if (is_used_host or one.address in self.silent) and one.address not in self._targets:
-                self._targets[one.address] = before.pop(one.address) if one.address in before else _Target(self, one)
+        for replica in replicas:
+            is_used_host = replica.pass_ is not None and (replica.sessions or replica.dials)
+            if (is_used_host or replica.address in self.silent) and replica.address not in self._targets:
+                self._targets[replica.address] = (
+                    before.pop(replica.address) if replica.address in before else _Target(self, replica)
+                )
         self.silent.intersection_update(self._targets)
         for target in before.values():
             target.close()
@@ -45,12 +47,12 @@ class Probes:
             target.ask()
 
     def unreachable_s(self, replica: Replica) -> float:
-        """For how long not even the kernel at this address has answered."""
+        """Return for how long not even the kernel at this address has answered."""
         target = self._targets.get(replica.address)
         return 0.0 if target is None else target.unreached * ROUND_S
 
     def avoid(self, replica: Replica) -> None:
-        """It gets no clients until it answers a probe, unless there is no other."""
+        """Give a replica no clients until it answers a probe, unless there is no other replica."""
         if replica.address not in self.silent:
             self.silent.add(replica.address)
             self.loop.say(f"replica does not answer and is avoided replica={replica}")
@@ -108,7 +110,7 @@ class _Probe:
             self._end(error)
 
     def ready(self, events: int) -> None:
-        """It has accepted or refused the connection, or its proxy has spoken."""
+        """Continue after the target has accepted or refused the connection, or its proxy has sent something."""
         error = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if error or self._target.replica.pass_ is None:
             self._end(error)

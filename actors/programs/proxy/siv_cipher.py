@@ -22,11 +22,12 @@ class SivCipher:
         self._errors = InvalidTag, ValueError
 
     def encrypt(self, header: bytes, data: bytes) -> bytes:
-        """The nonce hides which datagrams are equal. It is encrypted, too, because OpenSSL may refuse empty data."""
+        """Encrypt data with a nonce, which hides which datagrams are equal. The nonce is encrypted, too, because
+        OpenSSL may refuse empty data."""
         return self._siv.encrypt(os.urandom(_NONCE) + data, [header])
 
     def decrypt(self, header: bytes, body: bytes) -> bytes | None:
-        """Return None if anything was changed."""
+        """Decrypt a body, or return None if it or the header was changed."""
         if len(body) < 2 * _NONCE:
             return None
         try:

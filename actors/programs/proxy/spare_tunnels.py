@@ -26,7 +26,7 @@ class SpareTunnels:
         self._limit = limit
         self._all: dict[_Spare, None] = {}
         self._free: dict[str, dict[_Spare, None]] = {}
-        """Those that this host has opened, by the certificate of the other."""
+        """The free tunnels that this host has opened, by the certificate of the host to which they lead."""
 
     def keep(self, tunnel: Tunnel, to: str = "", asked: Asked | None = None) -> None:
         """Keep a tunnel that its client has closed. It leads `to` another host, or awaits a client for `asked`."""
@@ -41,7 +41,7 @@ class SpareTunnels:
             tunnel.tls.close()
 
     def free(self, spare: _Spare) -> None:
-        """Both sides have finished with its previous client."""
+        """Mark a tunnel as free, now that both sides have finished with its previous client."""
         spare.tunnel.has_sent_end = spare.tunnel.has_heard_end = False
         spare.is_free = True
         # The host that has opened it closes it first, so that it does not send a client into a closed one.
@@ -50,7 +50,7 @@ class SpareTunnels:
             self._free.setdefault(spare.to, {})[spare] = None
 
     def take(self, to: str) -> Tunnel | None:
-        """The most recent one, so that those that are not needed expire. It is still watched for IN."""
+        """Return the most recently used tunnel to a host, so that unneeded ones expire. It is still watched for IN."""
         if to not in self._free:
             return None
         spare = next(reversed(self._free[to]))
@@ -65,18 +65,19 @@ class SpareTunnels:
                 del self._free[spare.to]
 
     def close(self, to: str) -> None:
-        """Those that lead to a host that has failed."""
+        """Close the free tunnels to a host that has failed."""
         for spare in tuple(self._free.get(to, ())):
             spare.close()
 
     def sweep(self) -> None:
-        """Close those that have waited for too long."""
-        for spare in [one for one in self._all if one.until < self.loop.now]:
+        """Close the tunnels that have waited for too long."""
+        for spare in [candidate for candidate in self._all if candidate.until < self.loop.now]:
             spare.close()
 
 
 def _end(tunnel: Tunnel) -> bool:
-    """Whether the other side was told. If not, it notices that the connection is closed."""
+    """Send the end frame, and return whether that worked. If not, the other side notices that the connection is
+    closed."""
     if tunnel.is_broken:
         return False
     try:
@@ -101,7 +102,8 @@ class _Spare:
         self._discarded = 0
 
     def ready(self, events: int) -> None:
-        """The rest for the previous client, the next client, or the end of the connection."""
+        """Handle what arrives: remaining data for the previous client, the next client, or the end of the
+        connection."""
         if not self.is_free:
             self._finish()
         elif self.asked is None:

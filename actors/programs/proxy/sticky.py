@@ -17,7 +17,7 @@ _INTRODUCED = f"PROXY TCP4 {SOURCES}".encode()
 
 
 def group_of(client: object) -> str:
-    """The address of its group. Empty for all other clients."""
+    """Return the address of a client's group, or an empty string if the client has no sticky session."""
     if isinstance(client, Forwarded):
         return client.introduction.split()[2].decode() if client.introduction.startswith(_INTRODUCED) else ""
     try:
@@ -28,7 +28,7 @@ def group_of(client: object) -> str:
 
 
 def replica_of(group: str, replicas: list[Replica], own_gate: Endpoint, known_as: dict[str, str]) -> Replica | None:
-    """Which of these replicas and other hosts serves a group. Others know this host by `own_gate`. Hosts in
+    """Choose which of these replicas and other hosts serves a group. Others know this host by `own_gate`. Hosts in
     different networks agree, because a gate counts with the address that it is `known_as`."""
 
     def scores(replica: Replica) -> tuple[int, int]:
@@ -39,5 +39,6 @@ def replica_of(group: str, replicas: list[Replica], own_gate: Endpoint, known_as
 
 
 def _score(group: str, address: Endpoint) -> int:
-    """A checksum alone would rank similar addresses alike. hashlib is avoided, because it loads OpenSSL."""
+    """Score an address for a group. A checksum alone would rank similar addresses alike. hashlib is avoided, because it
+    loads OpenSSL."""
     return pow(3, crc32(f"{group} {address[0]} {address[1]}".encode()), 2**61 - 1)

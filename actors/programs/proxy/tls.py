@@ -19,16 +19,16 @@ if TYPE_CHECKING:
     import ssl
 
 FIRST_BYTE = b"\x16"
-"""Of a handshake."""
+"""The first byte of a TLS handshake."""
 
 
 def as_client(connection: socket.socket, certificate: str) -> ssl.SSLSocket:
-    """Takes over the connection. Raises OSError."""
+    """Wrap a connection as a TLS client. The result takes over the socket. Raises OSError."""
     return _client_context(certificate).wrap_socket(connection, do_handshake_on_connect=False)
 
 
 def as_server(connection: socket.socket, certificate: str, private_key: str) -> ssl.SSLSocket:
-    """Takes over the connection. Raises OSError."""
+    """Wrap a connection as a TLS server. The result takes over the socket. Raises OSError."""
     context = _server_context(certificate, private_key)
     return context.wrap_socket(connection, server_side=True, do_handshake_on_connect=False)
 
@@ -78,7 +78,7 @@ def _server_context(certificate: str, private_key: str) -> ssl.SSLContext:
 
 @contextmanager
 def _as_file(text: str) -> Iterator[str]:
-    """OpenSSL wants a path. With that of a pipe, the key never reaches a disk."""
+    """Provide a text as the path of a pipe. OpenSSL wants a path, but the key must never reach a disk."""
     reading, writing = os.pipe()
     try:
         with open(writing, "w", encoding="ascii") as pipe:

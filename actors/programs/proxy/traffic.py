@@ -22,7 +22,7 @@ _NOT_FOUND = b"404"
 MAX_PATHS = 64
 """Further paths are counted together."""
 MAX_QUICK_ANSWERS = 5
-"""Of the quick answers of a replica, only the first have their paths recorded, which keeps the others cheap."""
+"""Only this many of a replica's quick answers have their paths recorded, which keeps the others cheap."""
 _METHOD_AND_PATH = re.compile(rb"[A-Z]* ?[^ ?\r]*")
 _DIGIT = re.compile(rb"\d")
 
@@ -66,7 +66,7 @@ class Traffic:
         self.by_replica: defaultdict[tuple[str, int], list[int]] = defaultdict(lambda: [0, 0])
         """The good answers and the errors of each address, since they were last taken."""
         self.by_path: defaultdict[tuple[str, int, int], PathCounts] = defaultdict(PathCounts)
-        """By address and `hash_path`, for the same time."""
+        """The counts by address and `hash_path`, since they were last taken."""
         self.hung_up_at: dict[tuple[str, int], float] = {}
 
     def count_for_replica(
@@ -112,21 +112,22 @@ class Traffic:
         return rows
 
     def answered(self, head: bytes | bytearray, took_s: float) -> None:
-        """An answer with this beginning has begun, so long after the end of the request."""
+        """Count an answer that starts with `head`, and that began `took_s` after the end of its request."""
         counts = self.answers.get(head[_CLASS]) if len(head) > _CLASS else None
         if counts is not None:
             counts[bisect_left(_BOUNDS_S, took_s)] += 1
             self.took_s += took_s
 
     def add(self, other: Traffic) -> None:
-        """The same port, on another address."""
+        """Add the counts of the same port on another address."""
         for name in ("connections", "unserved", "refused", "received", "sent", "took_s"):
             setattr(self, name, getattr(self, name) + getattr(other, name))
         for kind, counts in other.answers.items():
             self.answers[kind] = [mine + its for mine, its in zip(self.answers[kind], counts, strict=True)]
 
     def view(self) -> dict[str, Any]:
-        """Ready for JSON. `took` is the number of answers that began within each time in seconds."""
+        """Return the counts in a form that JSON can store. `took` is the number of answers that began within each time
+        in seconds."""
         within = accumulate([sum(counts) for counts in zip(*self.answers.values(), strict=True)])
         return {
             "connections": self.connections,

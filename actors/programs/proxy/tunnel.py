@@ -29,7 +29,7 @@ _SCRATCH = bytearray(RECORD)
 
 
 class Tunnel:
-    """To its client, it is like a socket that does not block. `release` gets it when that client closes it."""
+    """A tunnel, which behaves like a non-blocking socket. When its client closes it, it is passed to `release`."""
 
     def __init__(self, tls: ssl.SSLSocket, release: Callable[[Tunnel], None]) -> None:
         self.tls = tls
@@ -37,13 +37,14 @@ class Tunnel:
         self.is_broken = False
         """It cannot carry another client: it has failed, or a frame is partly written."""
         self.has_sent_end = self.has_heard_end = False
-        # The methods of an SSLSocket only call those of this object, but cost as much as encrypting a request.
+        # The methods of an SSLSocket only delegate to this object, but that costs as much as encrypting a request.
         self._records: Any = getattr(tls, "_sslobj", tls)
         self._release = release
         self._peeked = b""
 
     def recv_into(self, buffer: bytearray | memoryview, most: int = 0) -> int:
-        """Like that of a socket. The buffer has room for a whole record, and for one byte more than `most`."""
+        """Receive like `socket.recv_into`. The buffer must have room for a whole record, and for one byte more than
+        `most`."""
         if self._peeked or self.has_heard_end:
             data = self.take_peeked()
             buffer[: len(data)] = data
@@ -66,7 +67,7 @@ class Tunnel:
         return size
 
     def recv(self, size: int, flags: int = 0) -> bytes:
-        """The data of one frame, which is empty at the end. With MSG_PEEK, its beginning."""
+        """Return the data of one frame, which is empty at the end. With MSG_PEEK, return only its beginning."""
         data = bytes(memoryview(_SCRATCH)[: self.recv_into(_SCRATCH)])
         if flags & socket.MSG_PEEK:
             self._peeked = data
@@ -74,12 +75,12 @@ class Tunnel:
         return data
 
     def take_peeked(self) -> bytes:
-        """The loop does not report this data again."""
+        """Take the data that was peeked at, because the loop will not report it again."""
         data, self._peeked = self._peeked, b""
         return data
 
     def send(self, data: bytes | memoryview, kind: bytes = _DATA) -> int:
-        """Like that of a socket. The next call has to begin with the data that was not accepted."""
+        """Send like `socket.send`. The next call has to begin with the data that was not accepted."""
         size = len(data)
         if size > FRAME:
             return self._send_frames(data)
@@ -102,13 +103,14 @@ class Tunnel:
         return len(data)
 
     def shutdown(self, how: int) -> None:
-        """No more data will be sent. Unlike that of a socket, this can raise BlockingIOError, and is then repeated."""
+        """Send the end frame. Unlike `socket.shutdown`, this can raise BlockingIOError, and must then be called
+        again."""
         if not self.has_sent_end:
             self.send(b"", _END)
             self.has_sent_end = True
 
     def close(self) -> None:
-        """Its client is done."""
+        """Release the tunnel, because its client is done."""
         self._peeked = b""
         self._release(self)
 

@@ -16,7 +16,7 @@ _LOOPBACK = (b"127.", b"::1")
 
 
 def header_for(client: socket.socket) -> bytes:
-    """The header with the address of a client. Empty if it has disconnected."""
+    """Return the header with a client's address, or nothing if the client has disconnected."""
     try:
         return f"\r\nX-Forwarded-For: {client.getpeername()[0]}".encode()
     except OSError:
@@ -25,7 +25,7 @@ def header_for(client: socket.socket) -> bytes:
 
 def introduce(buffer: bytearray, size: int, header: bytes) -> int:
     """Add the header to the request at the beginning of the buffer, whose first `size` bytes are in use. Returns the
-    new size. Like every proxy, this one adds its client to those that earlier ones have named."""
+    new size. Like every proxy, this one appends its client to the addresses that earlier proxies have listed."""
     line = _REQUEST_LINE.match(buffer, 0, size)
     if line is None or size + len(header) > len(buffer):
         return size
