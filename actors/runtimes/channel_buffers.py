@@ -7,22 +7,22 @@ from collections.abc import Callable
 from threading import Lock
 
 MOST_INPUT = MOST_OUTPUT = 1 << 20
-"""A side that is faster than the other one has to wait when this many bytes are in between."""
+"""How many bytes may be buffered in each direction before the faster side has to wait."""
 MOST_ANSWERED = 1 << 19
-"""The number of bytes in one answer."""
+"""The most bytes in one answer."""
 
 Part = tuple[bytes, bool]
 """Output, and whether it was written to standard error."""
 
 
 class WrongPosition(Exception):
-    """The client has skipped something, or asks for what it has confirmed."""
+    """The client has skipped some bytes, or asks for bytes that it has already confirmed."""
 
 
 class ChannelBuffers:
     """Used by the session of a channel and by the thread of the replica's end.
 
-    changed: called when the replica's end has news for the client. Not again until these have been read.
+    `changed` is called when the replica's end has news for the client, and not again until the news has been read.
     """
 
     def __init__(self, changed: Callable[[], None]) -> None:
@@ -37,7 +37,7 @@ class ChannelBuffers:
         """The number of bytes of input that were taken from the client."""
         self._output: deque[Part] = deque()
         self._start = self._end = 0
-        """The positions of the output that is here."""
+        """The positions at which the buffered output begins and ends."""
         self.exit_code: int | None = None
         """Set once everything is over."""
         self.problem = ""
@@ -65,7 +65,7 @@ class ChannelBuffers:
         return is_all
 
     def read(self, after: int) -> list[Part]:
-        """The next output after this position. Everything before it is dropped. Raises WrongPosition."""
+        """Return the next output after this position. Everything before it is dropped. Raises WrongPosition."""
         with self._lock:
             if not self._start <= after <= self._end:
                 raise WrongPosition(f"output is available from {self._start} to {self._end}, not after {after}")
@@ -97,7 +97,7 @@ class ChannelBuffers:
     # -- the replica's side
 
     def next_input(self, most: int = 1 << 16) -> bytes:
-        """What the client has sent, to be confirmed with `consume`."""
+        """Return what the client has sent. Confirm it with `consume`."""
         with self._lock:
             return bytes(self._input[:most])
 
@@ -107,7 +107,7 @@ class ChannelBuffers:
         self._tell()
 
     def refuse_input(self) -> None:
-        """Nobody reads the input any more. Further input is taken and dropped."""
+        """Discard all further input, because nobody reads it any more."""
         with self._lock:
             self._input.clear()
             self._ends_input = True
@@ -121,7 +121,7 @@ class ChannelBuffers:
 
     @property
     def has_room(self) -> bool:
-        """Whether output can be added. More than that is accepted, too, so that no read has to be split."""
+        """Whether output can be added. Output beyond the limit is still accepted, so that no read has to be split."""
         with self._lock:
             return not self._is_full()
 
@@ -137,7 +137,7 @@ class ChannelBuffers:
         self._tell()
 
     def end(self, exit_code: int, problem: str = "") -> None:
-        """Nothing follows. Only the first call counts."""
+        """Mark the end of the output. Only the first call counts."""
         with self._lock:
             if self.exit_code is None:
                 self.exit_code, self.problem = exit_code, problem
@@ -151,7 +151,7 @@ class ChannelBuffers:
             self._changed()
 
     def noted(self) -> None:
-        """The session handles the news now, so the next ones have to be told again."""
+        """Record that the session is handling the news, so that `changed` is called again for the next news."""
         with self._lock:
             self._is_told = False
 

@@ -6,13 +6,13 @@ from typing import Protocol
 
 
 class CopyProgram(Protocol):
-    """Reads or writes the data of a volume. The frames are those of `mirror/frames.py`."""
+    """Reads or writes the data of a volume. `mirror/frames.py` describes the frames."""
 
     def write(self, data: bytes) -> None:
-        """Wait until the program has taken it. Raises EngineRefused."""
+        """Send data to the program, and wait until it has taken it. Raises EngineRefused."""
 
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
-        """The letter and content of the next frame, or None if there is none yet. Raises EngineRefused."""
+        """Return the letter and content of the next frame, or None if there is none yet. Raises EngineRefused."""
 
     def close(self) -> None:
-        """The program ends, if it still runs."""
+        """End the program, if it still runs."""

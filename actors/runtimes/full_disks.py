@@ -16,7 +16,7 @@ def full_disks(
     *,
     with_uses: bool = True,
 ) -> tuple[FullDisk, ...]:
-    """The disks that are nearly full.
+    """List the disks that are nearly full.
 
     data: Raftyard's data directory, or the hidden one in it that belongs to runtimes. engine: the disks of the
     container engine. uses: what the engine stores on one of them, which is only determined for a disk that is nearly

@@ -21,7 +21,8 @@ class CopyJournals:
         self._folder = folder.absolute()
 
     def open(self, path: str, mark: str) -> Path:
-        """The journal of a copy, which is empty if that is new. Whatever earlier ones have written is the user's."""
+        """Return the journal of a copy, which is empty if the copy is new. Whatever earlier copies have written now
+        counts as the user's."""
         journal = self._file(path, mark)
         self._folder.mkdir(parents=True, exist_ok=True)
         for earlier in self._folder.glob(f"{_digest(path)}-*"):
@@ -31,7 +32,7 @@ class CopyJournals:
         return journal
 
     def find(self, path: str, mark: str) -> Path | None:
-        """The journal of a copy that has written something."""
+        """Return the journal of a copy, or None if the copy has written nothing."""
         journal = self._file(path, mark)
         return journal if journal.exists() and journal.stat().st_size else None
 
@@ -40,7 +41,7 @@ class CopyJournals:
 
 
 def check_directory(path: str, *, may_be_missing: bool) -> None:
-    """Raises EngineRefused if it is clear that there is no directory to copy or back up, or to do so into."""
+    """Raise EngineRefused if it is clear that this path cannot be the source or the target of a copy or a backup."""
     try:
         status = os.stat(path)
     except FileNotFoundError:
@@ -56,7 +57,8 @@ def check_directory(path: str, *, may_be_missing: bool) -> None:
 
 
 def unreadable(home: str) -> str:
-    """The fingerprint of a directory that cannot be read. It may have data, which differs from that of other hosts."""
+    """Return the fingerprint of a directory that cannot be read. It differs on each host, because the directory may
+    contain data."""
     return f"unreadable in {home}"
 
 

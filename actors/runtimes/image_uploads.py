@@ -69,7 +69,7 @@ class LayerStream:
         self._hash = sha256()
 
     def split_part(self, part: bytes) -> Iterator[tuple[int, bytes]]:
-        """Yield small pieces, each with the position of its layer among those that are sent."""
+        """Yield small pieces, each with the position of its layer among the layers that are sent."""
         for data in self._inflate(part):
             while data:
                 index = self._index
@@ -94,7 +94,7 @@ class LayerStream:
         self._index, self._taken, self._hash = self._index + 1, 0, sha256()
 
     def _inflate(self, part: bytes) -> Iterator[bytes]:
-        """A part can expand a thousandfold, so only a little is decompressed at a time."""
+        """Decompress a part. It can expand a thousandfold, so only a little is decompressed at a time."""
         while True:
             if self._inflater.eof:  # Layers are compressed one by one.
                 self._inflater = zlib.decompressobj(_GZIP)

@@ -65,10 +65,11 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     devices: tuple[int, ...] = ()
     stack: str = ""
     number: int = 0
-    """Distinguishes its anonymous volumes from those of earlier services with the same name."""
+    """The number of its service, which keeps its anonymous volumes apart from the volumes of earlier services with the
+    same name."""
     siblings: tuple[str, ...] = ()
-    """The services of its stack, if it is a process, or has to find them before those of other stacks in the same
-    network."""
+    """The services of its stack. Only set for a process, or if it has to find them in preference to other stacks'
+    services in the same network."""
     domain_ports: tuple[int, ...] = ()
     """See `Template`."""
     is_job: bool = False
@@ -90,7 +91,7 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     is_spare: bool = False
     """See `Template`."""
     has_data: bool = False
-    """Whether it can write to a directory or volume that outlives it, including those that its image declares."""
+    """Whether it can write to a directory or volume that outlives it, including the volumes that its image declares."""
     is_first_start: bool = False
     """See `Template`."""
 
@@ -111,7 +112,7 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class SlotData(msgspec.Struct, frozen=True, kw_only=True):
-    """An anonymous volume, which belongs to a slot of a service. `name` is that in the engine."""
+    """An anonymous volume, which belongs to a slot of a service. `name` is its name in the engine."""
 
     name: str
     cluster: str
@@ -139,8 +140,8 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     address: str = ""
     """The address of its ports, as seen from this machine."""
     ports: tuple[tuple[int, int], ...] = ()
-    """(port in the replica, port at `address`) for each published port, in the order of the spec, and for that of the
-    health check."""
+    """(port in the replica, port at `address`) for each published port, in the order of the spec, and for the port of
+    the health check."""
     bindings: tuple[tuple[str, int, int, str], ...] = ()
     """(address, published port, port in the replica, protocol) for each port that the engine itself has bound."""
     healthcheck: Healthcheck | None = None
@@ -154,7 +155,7 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     outdated_volumes: tuple[str, ...] = ()
     """Volumes that exist with other options than the spec has."""
     outdated_networks: tuple[str, ...] = ()
-    """The same for networks."""
+    """Networks that exist with other options than the spec has."""
     networks: tuple[tuple[str, str], ...] = ()
     """The networks of its stack that it has joined, and why it only reaches replicas on its own host there, if so."""
     no_addresses: str = ""
@@ -178,7 +179,7 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     has_lost_network: bool = False
     """Whether the container whose network it shares has ended since it was started."""
     number: int = 0
-    """The number in its name, which the Engine adds for its output. 0: that of its slot."""
+    """The number in its name, which the Engine adds for its output. 0 means the number of its slot."""
     first_task: int = 0
     resumed_ns: int = 0
     """If a container was started again: the task that it was created for, and when its previous run ended."""
@@ -278,14 +279,14 @@ class ImageHere(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class WantedImage(msgspec.Struct, frozen=True, kw_only=True):
-    """An image that another engine should send: a name, `name@sha256:…` or an ID. `name` is that in the spec of the
-    service, whose image may be `pinned` already."""
+    """An image that another engine should send: a name, `name@sha256:…` or an ID. `name` is the image's name in the
+    spec of the service, whose image may be `pinned` already."""
 
     image: str
     name: str
     pinned: str = ""
     platform: str = ""
-    """`linux/arm64`. Empty: that of the engine."""
+    """Such as `linux/arm64`. Empty means the engine's own platform."""
     newer_than: str = ""
     """The ID of an image that is here. Older ones are not wanted."""
     mark: int = 0
@@ -293,7 +294,7 @@ class WantedImage(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ImageUpload(msgspec.Struct, frozen=True, kw_only=True):
-    """An image that a client sends, as checked by `image_uploads.py`. `sizes` are those of its topmost `layers`."""
+    """An image that a client sends, as checked by `image_uploads.py`. `sizes` are the sizes of its topmost `layers`."""
 
     id: str
     config: bytes
@@ -385,7 +386,7 @@ class FullDisk(msgspec.Struct, frozen=True, kw_only=True):
     lacks_volumes: bool = False
     """Whether the volumes are known to be on another disk."""
     unused_volumes: tuple[tuple[str, int], ...] = ()
-    """The largest anonymous volumes that no replica has, such as those of removed services."""
+    """The largest anonymous volumes that no replica has, such as the volumes of removed services."""
 
 
 class MachineUsage(msgspec.Struct, frozen=True, kw_only=True):
@@ -412,8 +413,8 @@ class EngineRefused(Exception):
 
 
 class EngineConflict(Exception):
-    """The replica has changed since the list was read, or its name is still in use. Read the list again, and decide
-    again."""
+    """The replica has changed since the list was read, or its name is still in use. The caller should read the list
+    again, and decide again."""
 
 
 class NamedVolume(msgspec.Struct, frozen=True, kw_only=True):
@@ -479,12 +480,12 @@ class BackupControl(msgspec.Struct, kw_only=True, eq=False):
 class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
     """What to do with the backups of a volume (`state/tables/volume_backups.py`). `prepare` only runs `before`.
 
-    volume: its name on the engine. name: that in the cluster, by which its backups are found. node: where the data is.
-    service: in one of its replicas, `settings.before` runs. snapshot: which one is restored or checked. is_first: the
-    repository may be created. ssh_key: for SFTP. creates_key: the cluster has none yet. is_read_only: nothing may be
-    written to the repository. `store` backs up `text` instead of a volume, as a part of this `history`.
-    anonymous: the anonymous volumes of the services of `cluster` that use this volume. accepts_loss: a restore does not
-    back up the present data.
+    volume: its name on the engine. name: its name in the cluster, by which its backups are found. node: where the data
+    is. service: in one of its replicas, `settings.before` runs. snapshot: which one is restored or checked. is_first:
+    the repository may be created. ssh_key: for SFTP. creates_key: the cluster has none yet. is_read_only: nothing may
+    be written to the repository. `store` backs up `text` instead of a volume, as a part of this `history`. anonymous:
+    the anonymous volumes of the services of `cluster` that use this volume. accepts_loss: a restore does not back up
+    the present data.
     """
 
     kind: BackupJobKind | Literal["prepare", "store"]
@@ -537,7 +538,7 @@ class Runtime(Protocol):
 
     @property
     def pools(self) -> RuntimePools | None:
-        """None if this kind of engine cannot have any."""
+        """The engine's pools, or None if this kind of engine cannot have any."""
         ...
 
     def describe(self) -> str:
@@ -605,8 +606,8 @@ class Runtime(Protocol):
         ...
 
     def stop(self, id: str, signal: str, routing: Routing | None = None) -> None:
-        """Send the signal (empty: that of the image, or SIGTERM) without waiting for the replica to end. A `routing`
-        takes effect first, so that the replica gets no new connections.
+        """Send the signal (if empty, the image's stop signal or SIGTERM) without waiting for the replica to end. A
+        `routing` takes effect first, so that the replica gets no new connections.
 
         The caller waits for the grace period and then calls `kill`. A replica that has ended is listed until it is
         removed.
@@ -666,7 +667,7 @@ class Runtime(Protocol):
 
     def open_channel(self, seen: ObservedReplica, target: ChannelTarget, buffers: ChannelBuffers) -> OpenEnd:
         """Start a command in the replica, or connect to one of its ports. This returns at once, and is not called by
-        workers: a thread of its own does the rest. What goes wrong there is the end of the buffers."""
+        workers: a thread of its own does the rest. If anything goes wrong there, the buffers end with the problem."""
         ...
 
     def logs(self, id: str, since_ns: int, tail: int | None) -> tuple[OutputLine, ...]:
@@ -690,7 +691,7 @@ class Runtime(Protocol):
         ...
 
     def usage(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:
-        """Measure the usage of these replicas by ID. Those that no longer exist are omitted."""
+        """Measure the usage of these replicas by ID. Replicas that no longer exist are omitted."""
         ...
 
     def measure_memory(self, ids: tuple[str, ...]) -> MemoryUse:
@@ -712,7 +713,7 @@ class Runtime(Protocol):
 
 
 class RuntimeImages(Protocol):
-    """The images of an engine. Its methods behave like those of `Runtime`."""
+    """The images of an engine. Its methods block and raise errors as described for `Runtime`."""
 
     def use_logins(self, logins: Mapping[str, RegistryLogin]) -> bool:
         """Pull images with these logins, by registry, which take precedence over the machine's own. Returns whether
@@ -732,7 +733,7 @@ class RuntimeImages(Protocol):
 
     @property
     def platform(self) -> str:
-        """What its images are for: `linux/amd64`. Empty while this is not known."""
+        """The platform of the engine's images, such as `linux/amd64`. Empty while it is not known."""
         ...
 
     def find(self, image: str, platform: str) -> ImageHere | None:
@@ -744,11 +745,11 @@ class RuntimeImages(Protocol):
         ...
 
     def send(self, id: str, shared_layers: int = 0) -> CopyProgram:
-        """The program that reads an image in a single round, without so many of its lowest layers."""
+        """Start the program that reads an image in a single round, leaving out its lowest `shared_layers`."""
         ...
 
     def receive(self, id: str, wanted: WantedImage) -> CopyProgram:
-        """The program that adds the image with this ID, without any names."""
+        """Start the program that adds the image with this ID, without any names."""
         ...
 
     def survey(self, id: str, layers: tuple[str, ...], tag: str, mark: int) -> ImageSurvey:
@@ -756,12 +757,12 @@ class RuntimeImages(Protocol):
         ...
 
     def receive_upload(self, upload: ImageUpload, base: str) -> CopyProgram:
-        """The program that adds an uploaded image, without any names. Raises EngineRefused with `is_gone` if the image
-        `base` cannot supply the layers that are not sent."""
+        """Start the program that adds an uploaded image, without any names. Raises EngineRefused with `is_gone` if the
+        image `base` cannot supply the layers that are not sent."""
         ...
 
     def check_login(self, login: RegistryLogin) -> None:
-        """Raises EngineRefused if the registry does not accept it."""
+        """Raise EngineRefused if the registry does not accept a login."""
         ...
 
     def list_volumes(self, wanted: DesiredReplica, image: str) -> tuple[str, ...]:
@@ -771,8 +772,8 @@ class RuntimeImages(Protocol):
 
 
 class RuntimeVolumes(Protocol):
-    """The volumes of an engine. Its methods behave like those of `Runtime`. Where data is copied or backed up, a
-    name can also be the path of a directory of the host."""
+    """The volumes of an engine. Its methods block and raise errors as described for `Runtime`. Where data is copied or
+    backed up, a name can also be the path of a directory of the host."""
 
     def list_named(self) -> tuple[NamedVolume, ...]:
         """List the names of all named volumes, whoever created them, in order."""
@@ -792,8 +793,9 @@ class RuntimeVolumes(Protocol):
         ...
 
     def back_up(self, task: BackupTask) -> tuple[Snapshot, ...] | None:
-        """Add a backup, restore one, or check or list them, which can take hours. Returns all of the volume if it has
-        read them. Raises EngineConflict if the repository or volume is in use, so that it is worth trying again.
+        """Add a backup, restore one, or check or list them, which can take hours. Returns all backups of the volume, if
+        it has read their list. Raises EngineConflict if the repository or volume is in use, so that it is worth trying
+        again.
 
         A restore replaces the data only once all of the backup is there. If it was interrupted, repeat it before the
         volume is used.
@@ -801,13 +803,13 @@ class RuntimeVolumes(Protocol):
         ...
 
     def send(self, name: str) -> tuple[VolumeSettings, CopyProgram]:
-        """The settings of a volume, and the program that reads its data in rounds."""
+        """Return the settings of a volume, and start the program that reads its data in rounds."""
         ...
 
     def receive(self, name: str, settings: VolumeSettings, mark: str) -> CopyProgram:
-        """Create a volume, and start the program that writes what the other one has read. Refused if it exists, unless
-        it was created with the same `mark`, which identifies the copy. A directory may exist, but the program fails
-        if it contains anything that this copy has not written."""
+        """Create a volume, and start the program that writes what the program of `send` has read. Refused if it exists,
+        unless it was created with the same `mark`, which identifies the copy. A directory may exist, but the program
+        fails if it contains anything that this copy has not written."""
         ...
 
     def discard(self, names: tuple[str, ...], mark: str) -> None:

@@ -10,18 +10,18 @@ from ..units import ns_from_s
 from .interface import EndedRun, ObservedReplica, OutputLine, ReplicaKey
 
 LINES = 1_000
-"""The limit for each replica."""
+"""How many lines are kept of each replica."""
 KEPT_S = 2 * 86_400.0
 """Long enough to read in the morning, or on the next day, what happened in the night."""
 PER_SLOT = 5
-"""The number of replicas per slot. If one crashes repeatedly, only the last ones matter."""
+"""How many replicas are remembered for each slot. If a replica crashes repeatedly, only the last runs matter."""
 _MOST_BYTES = 64 * 1024
-"""The limit for each replica."""
+"""How many bytes are kept of each replica."""
 _MOST_REPLICAS = 500
 
 
 class LastOutput:
-    """Kept in memory, and lost when the program ends."""
+    """The last lines of removed replicas. They are kept in memory, and lost when the program ends."""
 
     def __init__(self) -> None:
         self._kept: dict[ReplicaKey, tuple[int, EndedRun]] = {}
@@ -61,7 +61,7 @@ def _slot(seen: ObservedReplica) -> tuple[str, str, int]:
 
 
 def end_of(lines: tuple[OutputLine, ...], most_bytes: int) -> tuple[OutputLine, ...]:
-    """The last lines, up to this size."""
+    """Return the last lines that fit into this size."""
     size = 0
     for number in range(len(lines) - 1, -1, -1):
         size += len(lines[number].text.encode())

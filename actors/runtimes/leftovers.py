@@ -41,7 +41,7 @@ class Leftover(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def left_processes() -> tuple[Leftover, ...]:
-    """All replicas that run as processes on this machine, as far as this user can see them."""
+    """List all replicas that run as processes on this machine, as far as this user can see them."""
     by_owner: dict[str, list[str]] = {}
     for pid in filter(str.isdigit, os.listdir("/proc") if os.path.isdir("/proc") else ()):
         try:
@@ -70,7 +70,7 @@ def remove_processes(leftovers: Sequence[Leftover]) -> None:
     wanted = {(leftover.home, leftover.name, leftover.folder) for leftover in leftovers}
 
     def send(number: int) -> bool:
-        """Whether any of them still existed."""
+        """Send a signal to the processes, and return whether any of them still existed."""
         pids = [
             int(pid)
             for leftover in left_processes()
@@ -89,7 +89,7 @@ def remove_processes(leftovers: Sequence[Leftover]) -> None:
 
 
 def left_containers(api: EngineApi) -> tuple[Leftover, ...]:
-    """All containers that any installation has created on this engine."""
+    """List all containers that any installation has created on this engine."""
     with api.client() as client:
         rows = client.containers(all=True, filters={"label": [f"{LABEL}home"]})
     leftovers = [
@@ -109,7 +109,7 @@ def left_containers(api: EngineApi) -> tuple[Leftover, ...]:
 
 def remove_containers(api: EngineApi, leftovers: Iterable[Leftover], *, keep_volumes: bool = False) -> None:
     """Stop and remove containers, and then the unused networks and anonymous volumes of their installations. Named
-    volumes are kept, and with `keep_volumes` also those that the next replica in a slot would get."""
+    volumes are kept, and with `keep_volumes` also the anonymous volumes that the next replica in a slot would get."""
 
     def remove(leftover: Leftover) -> None:
         for id in leftover.ids:
@@ -139,7 +139,8 @@ def remove_unused(api: EngineApi, home: str, *, keep_volumes: bool) -> None:
 
 
 def _remove_in_rounds(remove: Callable[[Leftover], None], leftovers: Sequence[Leftover]) -> list[str]:
-    """Return the problems that remain. Podman keeps a container while another one shares its network."""
+    """Remove the leftovers, and return the problems that remain. This takes several rounds, because Podman keeps a
+    container while another one shares its network."""
     with ThreadPoolExecutor(8) as pool:
         problems = list(pool.map(lambda leftover: _problem(remove, leftover), leftovers))
     failed = [leftover for leftover, problem in zip(leftovers, problems, strict=True) if problem]

@@ -24,7 +24,7 @@ _CLOSED_S = 0.1
 """An engine that publishes a port accepts connections, and closes them within this time if the replica refuses."""
 _LISTEN, _UNCONNECTED = "0A", "07"
 _FIRST_EPHEMERAL_PORT = 32_768
-"""Linux gives these to programs that only send."""
+"""The start of the ports that Linux gives to programs that only send."""
 _ANY = ("0.0.0.0", "::")
 _ENGINE_DNS = "127.0.0.11"
 
@@ -41,7 +41,8 @@ def has_reachable_socket(process: Path) -> bool:
 
 
 def sockets_of(process: Path) -> list[Socket]:
-    """The listening TCP sockets in the network of the process with this folder in /proc, as far as they can be read."""
+    """List the listening TCP sockets in the network of the process with this folder in /proc, as far as they can be
+    read."""
     sockets: list[Socket] = []
     for name in ("tcp", "tcp6"):
         try:
@@ -53,7 +54,8 @@ def sockets_of(process: Path) -> list[Socket]:
 
 
 def _listening(lines: Iterator[str]) -> Iterator[Socket]:
-    """They come first, after the heading. A busy server has many thousand other lines."""
+    """Yield the listening sockets in a table of the kernel. They come first, after the heading, so the many thousand
+    other lines of a busy server need not be read."""
     next(lines, "")
     for line in lines:
         _, local, _, state, *_ = line.split()
@@ -72,7 +74,8 @@ def _read_socket(text: str) -> Socket:
 def check_container(
     seen: ObservedReplica, ports: Sequence[int], sockets: Sequence[Socket], *, is_own_network: bool
 ) -> PortCheck:
-    """`sockets` are those of its network, which other programs use, too, unless it `is_own_network`."""
+    """Check whether a container listens on these ports. `sockets` are the listeners in its network, which other
+    programs share unless it `is_own_network`."""
     reached = (*_ANY, seen.address) if not is_own_network or not _is_loopback(seen.address) else _ANY
     open_ports = {port for address, port in sockets if address in reached}
     closed = [port for port in ports if port not in open_ports and not _accepts(seen, port)]
@@ -80,7 +83,7 @@ def check_container(
 
 
 def check_process(seen: ObservedReplica, ports: Iterable[int]) -> PortCheck:
-    """A process has a port of this machine for each of its own."""
+    """Check whether a process listens on these ports. Each of them is mapped to a port of this machine."""
     open_ports = {port for address, port in sockets_of(Path("/proc/self")) if address in (*_ANY, seen.address)}
     outside = dict(seen.ports)
     return PortCheck(

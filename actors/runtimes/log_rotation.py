@@ -15,7 +15,7 @@ from ..units import NS_PER_S
 from .interface import OutputLine
 
 _ESCAPED_BY_DOCKER = (b"<", b">", b"&")
-"""Each takes five more bytes in its files."""
+"""The characters that Docker escapes. Each takes five more bytes in its files."""
 
 
 class Rotation(msgspec.Struct, frozen=True, kw_only=True):

@@ -31,7 +31,8 @@ class MachineMeter:
         self._last: _Ticks | None = None
 
     def measure(self, engine: tuple[Disk, ...] = ()) -> MachineUsage:
-        """CPU is the mean since the previous call. Of the engine's disks and Raftyard's, the fullest one counts."""
+        """Measure the machine. CPU usage is the mean since the previous call. Of the engine's disks and Raftyard's, the
+        fullest one counts."""
         disks = [disk for disk in (*engine, disk_of(self._data)) if disk is not None and disk.total_mib]
         disk = min(disks, key=lambda candidate: candidate.free_mib / candidate.total_mib, default=None)
         memory = self._memory_mib()

@@ -28,18 +28,19 @@ class ReceiverOptions(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
 
 
 def command(python: str, role: Role, folder: str, address: str, options: ReceiverOptions | None = None) -> list[str]:
-    """Starts the program, in the directory SOURCE. `address`: see `programs/mirror/__main__.py`."""
+    """Return the command that starts the program, to be run in the directory SOURCE. For `address`, see
+    `programs/mirror/__main__.py`."""
     more = [] if options is None else [msgspec.json.encode(options).decode()]
     return [python, "-S", "-X", "utf8", "-m", "mirror", role, folder, address, *more]
 
 
 def directory_command(python: str, *arguments: str) -> list[str]:
-    """Starts `programs/mirror/directories.py`, in the directory SOURCE."""
+    """Return the command that starts `programs/mirror/directories.py`, to be run in the directory SOURCE."""
     return [python, "-S", "-X", "utf8", "-m", "mirror.directories", *arguments]
 
 
 def started(role: Role, folder: Path, options: ReceiverOptions | None = None) -> MirrorProgram:
-    """The program as a process of this machine."""
+    """Start the program as a process of this machine."""
     ours, theirs = socket.socketpair()
     with theirs:
         words = command(sys.executable, role, str(folder), str(theirs.fileno()), options)
@@ -53,7 +54,7 @@ def started(role: Role, folder: Path, options: ReceiverOptions | None = None) ->
 
 
 class Connection(Protocol):
-    """What is needed of a socket."""
+    """The methods of a socket that this module needs."""
 
     def settimeout(self, value: float | None, /) -> None: ...
     def sendall(self, data: bytes, /) -> None: ...
@@ -68,10 +69,11 @@ class MirrorProgram:
         self._connection = connection
         self._end = end
         self._space = bytearray(CHUNK)
-        """For the head of a frame, and then for its content. Using it again is much faster than new memory."""
+        """The buffer for the head of a frame, and then for its content. Reusing it is much faster than allocating
+        memory."""
         self._filled = 0
         self._letter = b""
-        """That of the frame whose content is being read."""
+        """The letter of the frame whose content is being read."""
         self._length = FRAME.size
 
     def write(self, data: bytes) -> None:
@@ -98,7 +100,7 @@ class MirrorProgram:
         return letter, content
 
     def _next(self) -> bytes:
-        """As many bytes as the next part has. After a timeout, the next call continues."""
+        """Read the next head or content completely. After a timeout, the next call continues where this one stopped."""
         if self._length > len(self._space):
             self._space = bytearray(self._length)
         view = memoryview(self._space)[: self._length]

@@ -1,5 +1,5 @@
-"""Who is killed when memory runs out. An installed server is among the last, which its child processes inherit. That
-suits the proxy and HAProxy, but not replicas and the commands that run for them."""
+"""Controls who is killed when memory runs out. An installed server is among the last, and its child processes inherit
+that protection. That suits the proxy and HAProxy, but not replicas and the commands that run for them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _RESET = f'{{ echo 0 >{_FILE}; }} 2>/dev/null; exec "$@"'
 
 @cache
 def protection() -> int:
-    """The score of this process if it is protected, which is negative. Otherwise 0."""
+    """Return the negative score of this process if it is protected, and otherwise 0."""
     try:
         return min(int(Path(_FILE).read_text(encoding="ascii")), 0)
     except (OSError, ValueError):
@@ -21,5 +21,5 @@ def protection() -> int:
 
 
 def unprotected(argv: Sequence[str]) -> tuple[str, ...]:
-    """The command, with the score of an ordinary process."""
+    """Wrap a command so that it runs with the score of an ordinary process."""
     return ("/bin/sh", "-c", _RESET, "sh", *argv) if protection() else tuple(argv)

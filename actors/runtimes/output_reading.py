@@ -22,16 +22,17 @@ from .output_store import OutputStore
 
 Block = Sequence[OutputLine]
 ReadBlocks = Callable[[str, int, int | None], Iterable[Block]]
-"""Reads at least the last lines of a replica after a time, or all. The arguments are those of `Runtime.logs`."""
+"""Reads at least the last lines of a replica after a time, or all. It takes the same arguments as `Runtime.logs`."""
 FindRotation = Callable[[str], Rotation | None]
 """Says how the log of a replica is rotated. None if it has lost nothing."""
 
 MAX_PAGE_LINES = 2_000
 MAX_PAGE_CHARACTERS = 256 << 10
 MAX_PAGE_BLOCKS = 100
-"""A search that finds nothing also ends its pages, so that others get the worker."""
+"""A page ends after this many blocks even if a search has found nothing, so that others get the worker."""
 PAGES_AT_ONCE = 25
-"""The size of the answer for those who do not ask for further pages. Messages between hosts have a limit."""
+"""How many pages' worth of lines a caller gets if it will not ask for further pages. Messages between hosts have a size
+limit."""
 
 _Entry = dict[str, Any]
 """A line as in `OutputPage`. One that only has a time says that no earlier line of its replica follows."""
@@ -128,7 +129,8 @@ class _Reading:
         self._entries = iter(())
 
     def next_page(self) -> OutputPage:
-        page, pages = self._page, 1 if self._asked.reading else PAGES_AT_ONCE
+        page = self._page
+        pages = 1 if self._asked.reading else PAGES_AT_ONCE
         lines, max_lines = page["lines"], pages * MAX_PAGE_LINES
         characters_left, blocks_left = pages * MAX_PAGE_CHARACTERS, pages * MAX_PAGE_BLOCKS
         for entry in self._entries:

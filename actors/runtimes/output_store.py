@@ -28,7 +28,7 @@ from .last_output import end_of
 OUTPUT = "output.sqlite"
 """The name of the database, in the directory of the runtimes."""
 LINES = 10_000
-"""The limit for each replica."""
+"""How many lines are stored of each replica."""
 _MAX_RECENT_RUNS = 200
 """How many runs are considered unless a question is about ended ones."""
 _DISK_SHARE = 10
@@ -51,7 +51,7 @@ _LATER_COLUMNS = {
     "is_cut": "INTEGER NOT NULL DEFAULT 0",
     "engine": "TEXT NOT NULL DEFAULT ''",
 }
-"""Files of earlier releases lack these. Those releases can still use a file that has them."""
+"""The columns that the files of earlier releases lack. Those releases can still use a file that has them."""
 _logger = logging.getLogger("raftyard")
 _Found = TypeVar("_Found")
 
@@ -60,10 +60,10 @@ class OutputLimits(msgspec.Struct, frozen=True, kw_only=True):
     """How much is stored. Together, it never takes more than a tenth of the available space."""
 
     days: int = 7
-    """0: nothing is stored."""
+    """For how long output is stored. With 0, nothing is stored."""
     total_mib: int = 1024
     replica_mib: int = 4
-    """Before it is compressed."""
+    """The limit for each replica's output, before it is compressed."""
 
 
 class OutputStore:
@@ -180,7 +180,7 @@ class OutputStore:
             return None
 
     def _run(self, use: Callable[[sqlite3.Connection], _Found], otherwise: _Found) -> _Found:
-        """What `use` returns in a transaction, or `otherwise` after an error, which is logged."""
+        """Call `use` in a transaction, and return its result. After an error, log it and return `otherwise`."""
         with self._lock:
             try:
                 if self._database is None:

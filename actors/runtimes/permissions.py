@@ -62,7 +62,7 @@ class Permission(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 
     def allows_mount(self, source: str, actual: str, *, read_only: bool) -> bool:
         """Check a mount whose source leads to `actual`. A link that is only read may move on to the next version of its
-        target, as those of certbot do."""
+        target, as certbot's links do."""
         granted = self.granted_path(source)
         if not granted or (self.read_only and not read_only):
             return False
@@ -76,8 +76,8 @@ def _without_version(path: str) -> tuple[str, str]:
 
 
 class HostAccess(msgspec.Struct, frozen=True, kw_only=True):
-    """What decides on the access of containers to a host. `folder` contains the file of permissions, and is empty if
-    the engine cannot mount this machine's files. `socket` is the engine's."""
+    """The settings that decide what containers may access on a host. `folder` contains the file of permissions, and is
+    empty if the engine cannot mount this machine's files. `socket` is the engine's."""
 
     folder: str = ""
     socket: str = ""

@@ -22,7 +22,7 @@ class PoolContents(msgspec.Struct, frozen=True, kw_only=True):
     volumes: tuple[str, ...] = ()
     """The volumes in the live data."""
     snapshots: tuple[str, ...] = ()
-    """Those that are complete, and on the disk."""
+    """The snapshots that are complete, and on the disk."""
     used_mib: int = 0
     shortage: str = ""
     """Why the pool cannot grow, although it should."""
@@ -87,7 +87,7 @@ class RuntimePools(Protocol):
         ...
 
     def is_current(self, pool: str, snapshot: str) -> bool:
-        """Check cheaply that the live data is still that of a snapshot. In doubt, it is not."""
+        """Check cheaply that the live data is still equal to a snapshot. If in doubt, return False."""
         ...
 
     def take_snapshot(self, pool: str, name: str) -> None:

@@ -17,7 +17,8 @@ _PROC = Path("/proc")
 
 
 def _fields(stat: str) -> list[str]:
-    """The fields of `/proc/PID/stat` from the third on. The second is a name, which may contain any characters."""
+    """Split out the fields of `/proc/PID/stat` from the third on. The second is a name, which may contain any
+    characters."""
     return stat.rpartition(")")[2].split()
 
 
@@ -89,8 +90,8 @@ class GroupUsage(msgspec.Struct, frozen=True):
 
 
 def group_usage(groups: Collection[int]) -> dict[int, GroupUsage]:
-    """By group, without its first process, the shim. The time of processes that have ended is included in that of
-    their parents."""
+    """Measure the usage of each process group, without its first process, the shim. The CPU time of processes that have
+    ended counts towards their parents."""
     by_group: dict[int, GroupUsage] = {}
     tick_s, page_mib = 1 / os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE") / 1024 / 1024
     for pid, fields in _everything():
@@ -135,7 +136,7 @@ def find_children(folder: Path, marker: str, name: str) -> list[tuple[int, list[
 
 
 def session_members(session: int) -> list[int]:
-    """The processes of a session, whose ID is that of its first process."""
+    """List the processes of a session. A session has the ID of its first process."""
     return [pid for pid, fields in _everything() if int(fields[3]) == session]
 
 

@@ -1,4 +1,4 @@
-"""Why a replica has ended or is not healthy, in readable form. The same for all engines."""
+"""Explains why a replica has ended or is not healthy, in the same way for all engines."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MOST_CHARACTERS = 1000
 def why_ended(
     exit_code: int | None, lines: Sequence[OutputLine], *, memory: OutOfMemory | None = None, error: str = ""
 ) -> str:
-    """The event, then the lines of output that explain it. `lines` are the last `SEARCHED_LINES`."""
+    """Say what has happened, followed by the lines of output that explain it. `lines` are the last `SEARCHED_LINES`."""
     if error:
         what = error
     elif memory is not None:
@@ -36,7 +36,7 @@ def why_ended(
 
 
 def problem_of(exit_code: int, output: bytes) -> str:
-    """Why a health check has failed. Empty if it has not."""
+    """Return why a health check has failed, or an empty string if it has passed."""
     return encode(CheckFailed(code=exit_code, output=end_of_output(output))) if exit_code else ""
 
 
@@ -55,7 +55,7 @@ def is_broken(problem: str) -> bool:
 
 
 def signal_number(name: str) -> int:
-    """The number of `SIGTERM`, `TERM` or `15`. Raises EngineRefused."""
+    """Return the number of a signal that is written as `SIGTERM`, `TERM` or `15`. Raises EngineRefused."""
     try:
         if name.isdigit():
             return SIGNAL_NUMBERS[SIGNAL_NAMES[int(name)]]

@@ -15,30 +15,30 @@ _NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]*")
 
 
 def volume_name(wanted: DesiredReplica, mount: Mount) -> str:
-    """The engine's name of a volume. Raises EngineRefused."""
+    """Return the engine's name of a volume. Raises EngineRefused."""
     [name] = of_slot((mount.source,), wanted.slot)
     return check_name("volume", _full_name(wanted, mount, name))
 
 
 def network_name(wanted: DesiredReplica, name: str, network: Network) -> str:
-    """The engine's name of a network. Raises EngineRefused."""
+    """Return the engine's name of a network. Raises EngineRefused."""
     return check_name("network", _full_name(wanted, network, name))
 
 
 def slot_volume_name(wanted: DesiredReplica, path: str) -> str:
-    """The name of the volume at this path, which is the same for every replica in the slot."""
+    """Return the name of the volume at this path, which is the same for every replica in the slot."""
     cluster, number, slot = wanted.key.cluster, str(wanted.number), str(wanted.slot)
     return name_of_slot_volume((wanted.key.home, cluster, number, wanted.service, slot, path))
 
 
 def name_of_slot_volume(owner: tuple[str, str, str, str, str, str]) -> str:
-    """The same for this (home, cluster, number of the service, service, slot, path)."""
+    """Return the name of an anonymous volume. `owner` is its home, cluster, service number, service, slot and path."""
     _, _, _, service, slot, _ = owner
     return slot_prefix(service, slot) + sha256("\0".join(owner).encode()).hexdigest()[:12]
 
 
 def slot_prefix(service: str, slot: str) -> str:
-    """What the names of all anonymous volumes of a slot begin with."""
+    """Return what the names of all anonymous volumes of a slot begin with."""
     return re.sub(r"[^a-zA-Z0-9_.-]", "-", f"{service}.{slot}.")
 
 
@@ -61,7 +61,7 @@ def sum_by_slot(volumes: Iterable[tuple[SlotData, NamedVolume]]) -> tuple[NamedV
 
 
 def names_in_cluster(names: Iterable[str], cluster: str) -> tuple[str, ...]:
-    """The volumes of an engine that a cluster may use, with the names that its log has for them. Exact names of
+    """List the volumes of an engine that a cluster may use, with the names that its log has for them. Exact names of
     clusters other than 0 are unknown here."""
     cluster = re.split("[:@]", cluster)[0]
     if cluster == "0":
@@ -71,15 +71,15 @@ def names_in_cluster(names: Iterable[str], cluster: str) -> tuple[str, ...]:
 
 
 def name_on_engine(name: str, cluster: str) -> str:
-    """The engine's name of a volume that a cluster calls like this, unless it is an exact one."""
+    """Convert a cluster's name for a volume to the engine's name. This does not apply to exact names."""
     cluster = re.split("[:@]", cluster)[0]
     return name if cluster == "0" else f"{name}_{cluster}"
 
 
 def check_cluster(kind: str, name: str, wanted: DesiredReplica, cluster: str, stack: str) -> None:
-    """A volume or network with the name that a replica's stack gives it was created for this stack of this cluster.
-    Raises EngineRefused if the names are only equal by accident: `shop_data_prod` can be `data` of `shop` in the
-    cluster `prod`, or `data_prod` of `shop` in cluster 0."""
+    """Check that an existing volume or network, which has the name that a replica needs, was created for this stack of
+    this cluster. Raises EngineRefused if the names are only equal by accident: `shop_data_prod` can be `data` of `shop`
+    in the cluster `prod`, or `data_prod` of `shop` in cluster 0."""
     is_derived = stack and name.startswith(f"{stack}_") and name.endswith(name_on_engine("", cluster))
     if wanted.stack and is_derived and name_on_engine("", cluster) != name_on_engine("", wanted.key.cluster):
         raise EngineRefused(
@@ -95,7 +95,8 @@ def check_name(kind: str, name: str) -> str:
 
 
 def _full_name(wanted: DesiredReplica, part: Mount | Network, name: str) -> str:
-    """Clusters other than 0 add their ID, because two clusters may have stacks with the same name."""
+    """Return the engine's name of a volume or network. Clusters other than 0 add their ID, because two clusters may
+    have stacks with the same name."""
     stacked = name_in_stack(part, name, wanted.stack)
     return stacked if is_exact(part) else name_on_engine(stacked, wanted.key.cluster)
 
@@ -120,7 +121,8 @@ def compose_name(wanted: DesiredReplica) -> str:
 
 
 def compose_number(wanted: DesiredReplica) -> int:
-    """Return the number of a container among those of its service. Each host has one member of a database, too."""
+    """Return the number of a container among the containers of its service. Each host has one member of a database,
+    too."""
     if wanted.like_compose is None:
         return wanted.slot
     return wanted.like_compose.number_container(wanted.slot)

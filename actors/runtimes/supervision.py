@@ -1,5 +1,5 @@
-"""The one rule for a daemon that does not answer: it is ended, so that its owner starts another, unless the machine is
-only busy. The kernel tells the difference, because it knows whether the daemon waits for a processor or a disk."""
+"""The single rule for a daemon that does not answer: it is ended, so that its owner starts another, unless the machine
+is only busy. The kernel tells the difference, because it knows whether the daemon waits for a processor or a disk."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class ControlSocket:
         self._socket: socket.socket
 
     def open(self, connect: Callable[[], socket.socket]) -> ControlSocket:
-        """Connect with this function, and return itself."""
+        """Connect with this function, and return this object."""
         self._socket = self._wait_for(connect)
         self._socket.settimeout(ROUND_S)
         return self

@@ -55,8 +55,9 @@ def still_writes(writer: VolumeWriter) -> str:
 
 
 def _is_same_data(ours: DataMount, theirs: DataMount) -> bool:
-    """Containers for monitoring and backups mount `/` or `/srv`, and must not block everything below it. A directory
-    within another one therefore only counts if both containers see it at the same path, as two databases would."""
+    """Check whether two mounts lead to the same data. Containers for monitoring and backups mount `/` or `/srv`, and
+    must not block everything below it. A directory within another one therefore only counts if both containers see it
+    at the same path, as two databases would."""
     if ours.source == theirs.source:
         return True
     if not ours.target:

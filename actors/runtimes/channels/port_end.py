@@ -12,7 +12,7 @@ _CONNECT_S = 10.0
 
 
 def connect(seen: ObservedReplica, port: int, buffers: ChannelBuffers) -> Transfer:
-    """An `OpenEnd` for this port, by the number that it has in the replica."""
+    """Connect to a port, given by its number inside the replica, and return the `OpenEnd`."""
     return Transfer(buffers, lambda: PortEnd(seen, port))
 
 
@@ -32,14 +32,14 @@ class PortEnd:
         self.outputs = ((self.input, standard_output),)
 
     def exit_code(self, *, has_output: bool) -> int | None:
-        """The replica has closed the connection, or has not."""
+        """Return 0 once the replica has closed the connection, and None until then."""
         return None if has_output else 0
 
     def resize(self, rows: int, columns: int) -> None:
-        """A connection has no terminal."""
+        """Do nothing: a connection has no terminal."""
 
     def signal(self, name: str) -> None:
-        """A connection has no process."""
+        """Do nothing: a connection has no process."""
 
     def close(self) -> None:
         self._connection.close()

@@ -28,7 +28,7 @@ KILLED = 137
 
 
 class CannotRun(EngineRefused):
-    """The replica has no such command, or cannot execute it. `exit_code` is that of a shell."""
+    """The replica has no such command, or cannot execute it. `exit_code` is what a shell would return."""
 
     def __init__(self, exit_code: int, reason: str) -> None:
         super().__init__(reason)
@@ -40,13 +40,13 @@ class Stream(Protocol):
 
     def fileno(self) -> int: ...
     def read(self) -> bytes | None:
-        """The next bytes, nothing after the end, or None if there are none yet."""
+        """Return the next bytes. The result is empty after the end, and None if no bytes have arrived yet."""
 
     def write(self, data: bytes) -> int:
-        """How many bytes were written. Raises OSError if nobody reads them any more."""
+        """Write data, and return how many bytes were written. Raises OSError if nobody reads them any more."""
 
     def end(self) -> None:
-        """Nothing more will be written."""
+        """Signal that nothing more will be written."""
 
 
 Outputs = tuple[tuple[Stream, Callable[[bytes], list[Part]]], ...]
@@ -57,14 +57,14 @@ class End(Protocol):
 
     @property
     def outputs(self) -> Outputs:
-        """What to read, each with a function that turns it into output."""
+        """Return the streams to read, each with a function that turns its data into output."""
 
     @property
     def input(self) -> Stream | None: ...
 
     def exit_code(self, *, has_output: bool) -> int | None:
-        """None while the command runs, or might. `has_output`: the output has not ended, which may also be due to
-        something that the command has left in the background."""
+        """Return the exit code, or None while the command may still run. `has_output` says that the output has not
+        ended, which can also be due to a process that the command has left in the background."""
 
     def resize(self, rows: int, columns: int) -> None: ...
     def signal(self, name: str) -> None: ...
@@ -142,7 +142,7 @@ class Transfer:
             self._buffers.end(exit_code, problem)
 
     def _move(self, end: End) -> int:
-        """Returns the exit code."""
+        """Move bytes in both directions until the end, and return the exit code."""
         outputs, sink, buffers = dict(end.outputs), end.input, self._buffers
         look_ms = _FIRST_LOOK_MS
         while not self._is_closed:
@@ -154,14 +154,15 @@ class Transfer:
             # Asked first: whatever a command has written before its end is there now.
             exit_code = end.exit_code(has_output=bool(outputs))
             has_more = False
-            for stream, decode in list(outputs.items()) if buffers.has_room else ():
-                data = stream.read()
-                if data:
-                    has_more = True
-                    for part, is_error in decode(data):
-                        buffers.add(part, is_error)
-                elif data is not None:
-                    del outputs[stream]
+            if buffers.has_room:
+                for stream, decode in list(outputs.items()):
+                    data = stream.read()
+                    if data:
+                        has_more = True
+                        for part, is_error in decode(data):
+                            buffers.add(part, is_error)
+                    elif data is not None:
+                        del outputs[stream]
             if has_more:
                 look_ms = _FIRST_LOOK_MS
             elif exit_code is not None and (buffers.has_room or not outputs):
@@ -172,7 +173,7 @@ class Transfer:
         return KILLED
 
     def _write(self, sink: Stream) -> Stream | None:
-        """Returns None once nothing more can be written."""
+        """Pass the client's input to `sink`. Returns the sink, or None once nothing more can be written to it."""
         try:
             while data := self._buffers.next_input(_CHUNK):
                 written = sink.write(data)
@@ -279,7 +280,8 @@ class SocketStream:
             self._connection.shutdown(socket.SHUT_WR)
 
     def _read_until_quiet(self, connection: ssl.SSLSocket) -> None:
-        """OpenSSL loses what arrives while it tells the other side about the end."""
+        """Read all that is still arriving, because OpenSSL loses what arrives while it tells the other side about the
+        end."""
         end_s = time.monotonic() + _LONGEST_UNTIL_QUIET_S
         poll = select.poll()
         poll.register(connection, select.POLLIN)

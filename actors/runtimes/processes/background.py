@@ -69,7 +69,7 @@ class BackgroundCommand:
         return errors
 
     def kill(self) -> None:
-        """End it at once. Any thread may call this."""
+        """End the command at once. Any thread may call this."""
         with suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGKILL)
 

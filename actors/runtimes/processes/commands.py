@@ -33,7 +33,8 @@ _PIPE = 1 << 20
 _HANG_UP_S = 1.0
 """The time that processes have to end when their terminal or client is gone."""
 _ON_TERMINAL = ': <"$0"; exec "$@"'
-"""The first terminal that the leader of a session opens can send it signals, such as that of Ctrl-C."""
+"""A script that makes a terminal the command's controlling terminal, so that keys such as Ctrl-C send it signals. That
+is the first terminal that the leader of a session opens."""
 
 
 class ProcessCommand:
@@ -141,7 +142,7 @@ class ProcessCommand:
 
 
 def kill_marked(mark: str) -> None:
-    """Kill the commands of a replica that has ended, including those that a killed server has left."""
+    """Kill the commands of a replica that has ended, including any that a killed server has left."""
     for pid in with_variable(MARK, mark):
         with suppress(ProcessLookupError, PermissionError):
             os.kill(pid, signals.SIGKILL)
@@ -169,7 +170,7 @@ def _launch_of(launch: Launch, target: ChannelTarget) -> Launch:
 
 
 def _check_command(launch: Launch) -> None:
-    """Raises CannotRun, with the exit code that a shell would have."""
+    """Raise CannotRun if the command cannot be run, with the exit code that a shell would return."""
     if not launch.argv:
         raise CannotRun(127, "the command is missing, and a process has no image that could provide it")
     name = launch.argv[0]

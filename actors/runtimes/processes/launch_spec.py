@@ -40,7 +40,8 @@ class Launch(msgspec.Struct, frozen=True, kw_only=True):
     groups: tuple[str, ...] = ()
     ulimits: dict[str, tuple[int, int]] = {}
     hosts: str = ""
-    """The file that the process sees as `/etc/hosts`, if the system allows this. Empty: that of the machine."""
+    """The file that the process sees as `/etc/hosts`, if the system allows this. If empty, it sees the machine's
+    file."""
 
     @property
     def needs_launcher(self) -> bool:
@@ -50,7 +51,7 @@ class Launch(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class SlotFolder(SlotData, frozen=True, kw_only=True):
-    """What `slot.json` in the directory of an anonymous volume contains. `path` is that in a container."""
+    """What `slot.json` in the directory of an anonymous volume contains. `path` is where a container would mount it."""
 
     path: str
 
@@ -74,7 +75,7 @@ _CONTAINERS_ONLY: dict[str, object] = {
 
 
 def refuse_what_needs_a_container(spec: ServiceSpec) -> None:
-    """Raises EngineRefused for settings that processes do not support, but that the service depends on."""
+    """Raise EngineRefused for settings that processes do not support, but that the service depends on."""
     options = msgspec.structs.replace(spec.engine_options, unset_env=(), endpoint_mode="vip")
     spec = msgspec.structs.replace(spec, engine_options=options)
     unmet = [name for name, default in _CONTAINERS_ONLY.items() if getattr(spec, name) != default]
@@ -93,8 +94,8 @@ def launch_of(
     ports: tuple[tuple[int, int], ...],
     address: str = "127.0.0.1",
 ) -> Launch:
-    """How to start a replica with this folder. `ports` contains the replica's own port for each published one, and
-    published ports answer at `address`.
+    """Describe how to start a replica with this folder. `ports` contains the replica's own port for each published one,
+    and published ports answer at `address`.
 
     Raises EngineRefused, with the name of the command if it does not exist.
     """
@@ -137,8 +138,8 @@ def launch_of(
 
 
 def hosts_file(wanted: DesiredReplica, address: str) -> str:
-    """The names of the services in the stack, whose published ports answer at this address, and those that the machine
-    knows."""
+    """Return the content of a replica's `/etc/hosts`: the services of its stack, whose published ports answer at this
+    address, followed by the machine's own entries."""
     prefix = f"{wanted.stack}_"
     names = dict.fromkeys(name for full in wanted.siblings for name in (full.removeprefix(prefix), full))
     known = Path("/etc/hosts")
@@ -147,7 +148,7 @@ def hosts_file(wanted: DesiredReplica, address: str) -> str:
 
 
 def _home_of(user: str) -> dict[str, str]:
-    """The variables that a login as this user would set. Empty for a number without a name."""
+    """Return the variables that a login as this user would set. There are none for a user ID without a name."""
     try:
         known = pwd.getpwuid(owner_of(user)[0])
     except KeyError:
@@ -156,13 +157,13 @@ def _home_of(user: str) -> dict[str, str]:
 
 
 def inside(folder: Path, target: str) -> Path:
-    """Where a replica with this folder finds what a container finds at `target`."""
+    """Return where a replica with this folder finds what a container finds at `target`."""
     return folder / "root" / os.path.normpath("/" + target).lstrip("/")
 
 
 def _place_of(mount: Mount, wanted: DesiredReplica, folder: Path, volumes: Path) -> Path:
-    """The actual location of a volume. Named ones are next to all replicas, and so are anonymous ones, which belong
-    to the slot. Each run of a cron service has new ones in its own folder."""
+    """Return the actual location of a volume. Named ones are next to all replicas, and so are anonymous ones, which
+    belong to the slot. Each run of a cron service has new ones in its own folder."""
     if mount.type == "bind":
         return Path(mount.source)
     if not mount.source:

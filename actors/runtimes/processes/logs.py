@@ -30,7 +30,7 @@ _BLOCK = 4096
 _READ_BYTES = 16 * 1024
 _TAIL_BYTES = 256 * 1024
 _TAIL_LINE = 256
-"""The size that is read if only the last lines are requested, at least this much for each."""
+"""How many bytes are read at least for each line, if only the last lines are requested."""
 _REACHES = (64 * 1024, _MIB, 4 * _MIB)
 """How much more is read at each attempt to find enough lines, and the beginning of the first one."""
 _CUT = "[the beginning of this line is omitted] "
@@ -53,7 +53,7 @@ class ProcessLog:
             self._try_mark()
 
     def _try_mark(self) -> bool:
-        """Returns False if the disk takes no writes."""
+        """Record the size of the log, and return False if the disk takes no writes."""
         try:
             self._mark()
         except OSError as error:
@@ -99,7 +99,7 @@ class ProcessLog:
                 return False
 
     def _unstored_marks(self) -> list[tuple[int, int]]:
-        """The marks, including the one that could not be written."""
+        """Return the marks, including the one that could not be written."""
         marks = (self._marks() if self._times.exists() else []) or [(0, 0)]
         now, (size, time_ns) = os.stat(self._log), marks[-1]
         return [*marks, (now.st_size, max(now.st_mtime_ns, time_ns + 1))] if now.st_size > size else marks
@@ -109,7 +109,7 @@ class ProcessLog:
         return list(_MARK.iter_unpack(stored[: len(stored) // _MARK.size * _MARK.size]))
 
     def lines(self, since_ns: int = 0, tail: int | None = None, *, has_ended: bool = False) -> tuple[OutputLine, ...]:
-        """The last `tail` lines after that time, without a line that is still being written."""
+        """Return the last `tail` lines after that time, without a line that is still being written."""
         with self._lock, open(self._log, "rb") as log:
             marks = self._marks() if self._try_mark() else self._unstored_marks()
             after = max(size for size, time_ns in marks if time_ns <= since_ns)

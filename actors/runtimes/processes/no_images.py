@@ -33,7 +33,7 @@ class NoImages:
         return pinned
 
     def check_login(self, login: RegistryLogin) -> None:
-        """No registry is ever asked."""
+        """Accept any login, because no registry is ever asked."""
 
     def find(self, image: str, platform: str) -> ImageHere | None:
         return None

@@ -1,4 +1,4 @@
-"""Lets a process see another `/etc/hosts` than its machine, which needs the right to mount."""
+"""Lets a process see a different `/etc/hosts` from its machine's. This needs the right to mount."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ _MOUNT = 'mount --bind "$0" /etc/hosts; exec "$@"'
 
 
 def with_hosts(file: str, argv: tuple[str, ...]) -> tuple[str, ...]:
-    """The command, for which this file is `/etc/hosts`. Unchanged without a file, or the right to mount."""
+    """Wrap a command so that it sees this file as `/etc/hosts`. Without a file or the right to mount, it is returned
+    unchanged."""
     if not file or not _own_mounts():
         return argv
     return (*_own_mounts(), "/bin/sh", "-c", _MOUNT, file, *argv)
@@ -18,7 +19,7 @@ def with_hosts(file: str, argv: tuple[str, ...]) -> tuple[str, ...]:
 
 @cache
 def _own_mounts() -> tuple[str, ...]:
-    """How a command starts whose mounts nobody else sees. Empty if this is not possible here."""
+    """Return the prefix that gives a command private mounts. It is empty if that is not possible here."""
     unshare = shutil.which("unshare")
     if unshare is None or shutil.which("mount") is None:
         return ()

@@ -93,7 +93,8 @@ from .volume_folders import VolumeFolders, VolumeUser
 
 _SHIM = read_script(__file__, "shim.sh")
 _PORTS = range(20_000, 30_000)
-"""Below those of published ports (`free_ports.py`), and those that the system uses for outgoing connections."""
+"""The ports of processes. They lie below the free numbers of published ports (`free_ports.py`), and below the system's
+ports for outgoing connections."""
 _PATIENCE_S = 5.0
 _logger = logging.getLogger("raftyard")
 
@@ -144,7 +145,7 @@ class ProcessRuntime:
         self._damaged: set[str] = set()
         self._logs: dict[str, ProcessLog] = {}
         self._shims: set[int] = set()
-        """Processes that were started since the program started, for which the system needs a wait."""
+        """The shims that this run of the program has started, and therefore has to reap."""
         self._cpu: dict[str, tuple[float, float]] = {}
 
     def describe(self) -> str:
@@ -201,7 +202,8 @@ class ProcessRuntime:
         )
 
     def _read(self, id: str) -> _Replica | None:
-        """None if the replica is being created or removed, or its record is damaged."""
+        """Read a replica's record. Returns None if the replica is being created or removed, or the record is
+        damaged."""
         known = self._replicas.get(id)
         if known is None:
             try:
@@ -238,16 +240,20 @@ class ProcessRuntime:
     def _end_the_greedy(self, seen: tuple[ObservedReplica, ...]) -> None:
         """Kill replicas that exceed their memory limit, which no engine enforces here."""
         limited = {
-            one.id: limit for one in seen if one.state == "running" and (limit := self._replicas[one.id].memory_mib)
+            replica.id: limit
+            for replica in seen
+            if replica.state == "running" and (limit := self._replicas[replica.id].memory_mib)
         }
-        for id, used in self.usage(tuple(limited)).items() if limited else ():
+        if not limited:
+            return
+        for id, used in self.usage(tuple(limited)).items():
             if (used.memory_mib or 0) > limited[id]:
-                with suppress(OSError):  # Without it, only the reason is lost.
+                with suppress(OSError):  # Without this file, only the reason is lost.
                     (self._folder / id / "oom").touch()
                 self.kill(id)
 
     def events(self) -> Iterator[None]:
-        """A named pipe to which shims write when their process has ended."""
+        """See `Runtime.events`. They come from a named pipe, to which each shim writes when its process has ended."""
         pipe = self._folder / "ended"
         try:
             if not pipe.is_fifo():
@@ -306,7 +312,7 @@ class ProcessRuntime:
         return id
 
     def _ports_for(self, spec: ServiceSpec) -> tuple[tuple[int, int], ...]:
-        """A port of this machine for each published one. With mode `host`, it is the published port itself."""
+        """Choose a port of this machine for each published port. With mode `host`, it is the published port itself."""
         taken = {port for replica in tuple(self._replicas.values()) for _, port in replica.ports}
         found: list[tuple[int, int]] = []
         for port in spec.ports:
@@ -401,7 +407,7 @@ class ProcessRuntime:
         raise EngineRefused("only containers have an engine that checks them")
 
     def was_stopped(self, id: str) -> bool:
-        """Processes have no engine that others could ask to stop them."""
+        """Return False, because processes have no engine that others could ask to stop them."""
         return False
 
     def uptime_s(self, id: str) -> float | None:
@@ -444,11 +450,12 @@ class ProcessRuntime:
         return check_process(seen, ports)
 
     def find_listening(self, ids: tuple[str, ...]) -> dict[str, bool]:
-        """Processes share the network of their host, whose sockets say nothing about one of them."""
+        """Return nothing: processes share the network of their host, so its sockets say nothing about a single one."""
         return {}
 
     def probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> dict[str, bool]:
-        """Only their folders say more about processes, and these are what does not respond."""
+        """Return nothing: all that is known about processes comes from their folders, which are what does not
+        respond."""
         return {}
 
     def open_channel(self, seen: ObservedReplica, target: ChannelTarget, buffers: ChannelBuffers) -> Transfer:
@@ -459,7 +466,7 @@ class ProcessRuntime:
         return Transfer(buffers, lambda: ProcessCommand(launch, target))
 
     def _words_in(self, seen: ObservedReplica, words: Sequence[str]) -> Sequence[str]:
-        """The command line that runs a command with the user, limits and names of a replica."""
+        """Return the command line that runs a command with the user, limits and names of a replica."""
         launch = self._known(seen.id).launch
         if launch.needs_launcher:
             words = [sys.executable, "-I", "-S", launcher.__file__, str(self._folder / seen.id / "launch.json"), *words]
@@ -540,14 +547,14 @@ class ProcessRuntime:
 
     def _volume_users(self) -> list[VolumeUser]:
         found = []
-        for one in self.list_replicas():
-            process = _process(self._folder / one.id)
-            user = replica.launch.user if (replica := self._read(one.id)) else ""
-            found.append(VolumeUser(one, self._volumes_of(one.id), process.group if process else 0, user))
+        for seen in self.list_replicas():
+            process = _process(self._folder / seen.id)
+            user = replica.launch.user if (replica := self._read(seen.id)) else ""
+            found.append(VolumeUser(seen, self._volumes_of(seen.id), process.group if process else 0, user))
         return found
 
     def _volumes_of(self, id: str) -> list[str]:
-        """The named volumes and the directories of this machine that a replica has."""
+        """List the named volumes and the directories of this machine that a replica has."""
         links = [
             Path(place, name)
             for place, folders, _ in os.walk(self._folder / id / "root")
@@ -616,7 +623,7 @@ def _until(limit_s: float) -> Iterator[None]:
 
 
 def _free_port(taken: set[int]) -> int:
-    """A port that is not in use, now or when another replica starts."""
+    """Find a port that is not in use now, and that no other replica will use when it starts."""
     start = random.randrange(len(_PORTS))
     for offset in range(len(_PORTS)):
         port = _PORTS[(start + offset) % len(_PORTS)]
@@ -633,7 +640,7 @@ def _free_port(taken: set[int]) -> int:
 
 
 def _owner(user: str) -> tuple[int, int] | None:
-    """The user of the process. None: that of this program."""
+    """Return the user ID and group ID for a process, or None if it runs as this program's user."""
     if not user:
         return None
     try:

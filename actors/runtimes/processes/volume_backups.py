@@ -104,7 +104,8 @@ class LocalPlace:
 
 @contextmanager
 def _locked(folder: Path, place: LocalPlace) -> Iterator[int]:
-    """An open file for the programs that change this directory. They hold the lock until they end, also without us."""
+    """Lock a directory, and provide the open lock file for the programs that change it. They hold the lock until they
+    end, even if this program ends first."""
     lock = os.open(folder, os.O_RDONLY)
     try:
         flock(lock, LOCK_EX | LOCK_NB)

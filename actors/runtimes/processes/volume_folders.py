@@ -41,9 +41,9 @@ from .owners import Owners, local_owners, renumbered
 from .volume_backups import VolumeBackups
 
 _SLOT = "slot"
-"""The label that anonymous volumes have on their way, with their `slot.json`."""
+"""The label that carries the `slot.json` of an anonymous volume while it is copied."""
 _OWNERS = "owners"
-"""The label that all volumes have on their way, with the `Owners` of the sender."""
+"""The label that carries the sender's `Owners` while a volume is copied."""
 
 
 class VolumeUser(NamedTuple):
@@ -74,11 +74,11 @@ class VolumeFolders:
         """The marks of volumes that were copied from other hosts."""
 
     def list_named(self) -> tuple[NamedVolume, ...]:
-        """The names of all named volumes, in order."""
+        """List the names of all named volumes, in order."""
         return tuple([NamedVolume(name=name) for name in sorted(os.listdir(self._folder)) if name != SLOTS])
 
     def measured(self) -> tuple[NamedVolume, ...]:
-        """All volumes with their last change, their sizes, and their users."""
+        """List all volumes with their last change, their sizes, and their users."""
         users = self._users()
         named = tuple(
             [
@@ -86,14 +86,16 @@ class VolumeFolders:
                     name=volume.name,
                     created_s=(self._folder / volume.name).stat().st_ctime,
                     size_mib=size_mib(self._folder / volume.name),
-                    users=tuple(dict.fromkeys(one.replica.service for one in users if volume.name in one.volumes)),
+                    users=tuple(dict.fromkeys(user.replica.service for user in users if volume.name in user.volumes)),
                 )
                 for volume in self.list_named()
             ]
         )
-        unused, anonymous = {slot.name for slot in self.unused()}, []
+        unused = {slot.name for slot in self.unused()}
+        anonymous = []
         for slot in self._anonymous():
-            size, services = size_mib(self._folder / SLOTS / slot.name), () if slot.name in unused else (slot.service,)
+            size = size_mib(self._folder / SLOTS / slot.name)
+            services = () if slot.name in unused else (slot.service,)
             anonymous.append((slot, NamedVolume(name=slot.name, size_mib=size, users=services)))
         return *named, *sum_by_slot(anonymous)
 
@@ -114,9 +116,9 @@ class VolumeFolders:
 
     def remove(self, name: str) -> None:
         """Remove a named volume with its data."""
-        for one in self._users():
-            if name in one.volumes:
-                raise EngineRefused(f"{one.replica.service} still uses the volume {name}")
+        for user in self._users():
+            if name in user.volumes:
+                raise EngineRefused(f"{user.replica.service} still uses the volume {name}")
         shutil.rmtree(self._folder / name, ignore_errors=True)
         (self._received / name).unlink(missing_ok=True)
 
@@ -124,12 +126,12 @@ class VolumeFolders:
         """See `RuntimeVolumes.back_up`."""
 
         def users() -> list[VolumeUser]:
-            return [one for one in self._users() if one.replica.state == "running" and task.volume in one.volumes]
+            return [user for user in self._users() if user.replica.state == "running" and task.volume in user.volumes]
 
         if is_directory(task.volume) and task.kind in ("backup", "restore"):
             check_directory(task.volume, may_be_missing=task.kind == "restore")
         if task.kind in ("prepare", "backup") and task.settings.before:
-            mine = [one.replica for one in users() if one.replica.service == task.service]
+            mine = [user.replica for user in users() if user.replica.service == task.service]
             if not mine:
                 raise EngineRefused(f"{BEFORE} needs a running replica")
             prepare(self._start_in(mine[0], task.settings.before), task)
@@ -137,8 +139,12 @@ class VolumeFolders:
             return None
         if task.kind == "restore" and (using := users()):
             raise EngineConflict(f"{using[0].replica.service} still uses {task.volume}")
-        task.control.empty = tuple([one for one in task.anonymous if self._has_no_files(task.cluster, one.service)])
-        return self._backups.run(task, self._folder / task.volume, lambda: [one.group for one in users() if one.group])
+        task.control.empty = tuple(
+            [volume for volume in task.anonymous if self._has_no_files(task.cluster, volume.service)]
+        )
+        return self._backups.run(
+            task, self._folder / task.volume, lambda: [user.group for user in users() if user.group]
+        )
 
     def _has_no_files(self, cluster: str, service: str) -> bool:
         """Check whether a service has anonymous volumes here, and nothing is in them."""
@@ -149,7 +155,7 @@ class VolumeFolders:
 
     def send(self, name: str) -> tuple[VolumeSettings, MirrorProgram]:
         """See `RuntimeVolumes.send`."""
-        owners = local_owners([one.user for one in self._users()])
+        owners = local_owners([volume_user.user for volume_user in self._users()])
         labels = {_OWNERS: msgspec.json.encode(owners).decode()}
         if is_directory(name):
             check_directory(name, may_be_missing=False)
@@ -174,7 +180,7 @@ class VolumeFolders:
         return started("receive", self._target(name, settings, mark), options)
 
     def _target(self, name: str, settings: VolumeSettings, mark: str) -> Path:
-        """The directory for a copy, which is created if necessary."""
+        """Return the directory for a copy, and create it if necessary."""
         if is_directory(name):
             check_directory(name, may_be_missing=True)
             try:
@@ -196,7 +202,7 @@ class VolumeFolders:
         return folder
 
     def _slot_target(self, slot: SlotFolder, mark: str) -> Path:
-        """Anonymous volumes have another name in each installation."""
+        """Return the directory for the copy of an anonymous volume, whose name differs in each installation."""
         owner = self._home, slot.cluster, str(slot.number), slot.service, str(slot.slot), slot.path
         slot = msgspec.structs.replace(slot, name=name_of_slot_volume(owner))
         folder = self._folder / SLOTS / slot.name
@@ -243,13 +249,15 @@ class VolumeFolders:
         return directory_state(path)
 
     def of_slot(self, cluster: str, service: str, slot: int) -> tuple[str, ...]:
-        """The names of the anonymous volumes of a slot. Raises EngineRefused rather than omit one."""
+        """List the names of the anonymous volumes of a slot. Raises EngineRefused rather than omit one."""
         files = self._folder.glob(f"{SLOTS}/{slot_prefix(service, str(slot))}*/slot.json")
         found = [_read_slot(file.parent) for file in files]
-        return tuple([one.name for one in found if (one.cluster, one.service, one.slot) == (cluster, service, slot)])
+        return tuple(
+            [data.name for data in found if (data.cluster, data.service, data.slot) == (cluster, service, slot)]
+        )
 
     def _anonymous(self) -> list[SlotData]:
-        """Those whose owner is known. The others are never unused, so their data is kept."""
+        """List the anonymous volumes whose owner is known. The others never count as unused, so their data is kept."""
         found: list[SlotData] = []
         for file in self._folder.glob(f"{SLOTS}/*/slot.json"):
             with suppress(EngineRefused):
@@ -257,9 +265,9 @@ class VolumeFolders:
         return found
 
     def unused(self) -> tuple[SlotData, ...]:
-        """The anonymous volumes whose (cluster, service, slot) has no replica."""
-        used = [(one.key.cluster, one.service, one.slot) for one, *_ in self._users()]
-        return tuple([one for one in self._anonymous() if (one.cluster, one.service, one.slot) not in used])
+        """List the anonymous volumes whose (cluster, service, slot) has no replica."""
+        used = [(replica.key.cluster, replica.service, replica.slot) for replica, *_ in self._users()]
+        return tuple([data for data in self._anonymous() if (data.cluster, data.service, data.slot) not in used])
 
     def remove_unused(self, names: Collection[str]) -> None:
         """Remove anonymous volumes."""
@@ -268,7 +276,7 @@ class VolumeFolders:
 
 
 def _read_slot(folder: Path) -> SlotFolder:
-    """The owner of an anonymous volume. Raises EngineRefused."""
+    """Read the owner of an anonymous volume. Raises EngineRefused."""
     file = folder / "slot.json"
     try:
         return msgspec.json.decode(file.read_bytes(), type=SlotFolder)

@@ -19,7 +19,8 @@ from .repository import TIMED_OUT, Repository
 
 SHORT_COPY_S = 20.0
 MOST_EARLY_COPIES = 3
-"""Before a pause, the data is copied until that is quick, so that little is left to copy during the pause."""
+"""Before a pause, the data is copied up to this many times until a copy is quick, so that little is left for the
+pause."""
 _SYNC = Limit(total_s=15 * 60, idle_s=15 * 60, stuck_s=5 * 60, is_blind=True)
 
 _MEASURE = read_script(__file__, "measure.sh")
@@ -34,7 +35,7 @@ class _Index(msgspec.Struct):
 
 
 def back_up(repository: Repository) -> tuple[Snapshot, ...]:
-    """Returns all backups of the volume."""
+    """Back up the volume, and return all of its backups."""
     repository.open(may_create=True)
     with_room(repository, lambda: add_snapshot(repository, pauses=repository.task.settings.pause))
     if repository.task.release:  # It is waiting, so the next ordinary backup deletes old ones.
@@ -43,7 +44,7 @@ def back_up(repository: Repository) -> tuple[Snapshot, ...]:
 
 
 def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> None:
-    """Raises unless the repository has gained a complete snapshot of the volume."""
+    """Add a snapshot of the volume. Raises an error unless the repository has gained a complete one."""
     history, size, *marks = repository.checked(repository.script(_MEASURE, "measuring the volume", EMPTY)).split()
     if "replaced" in tags and history == EMPTY:
         return
@@ -72,7 +73,7 @@ def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> No
 
 def confirm_snapshot(repository: Repository, result: Result, indexes: set[str]) -> str:
     """Return the ID of the snapshot that `restic backup` has made, or void it and raise if it is incomplete. `indexes`
-    were there before."""
+    are the repository's index files from before the backup."""
     id = output.saved_id(result)
     if not id or not output.has_read_everything(result):
         _void(repository, id)

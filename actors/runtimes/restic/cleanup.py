@@ -1,4 +1,4 @@
-"""Deletes old backups: after a new one, which counts even if this fails, or to make room for it."""
+"""Deletes old backups, either after a new backup or to make room for it. A new backup counts even if this fails."""
 
 from __future__ import annotations
 
@@ -19,26 +19,27 @@ T = TypeVar("T")
 
 
 def apply_retention(repository: Repository, min_expired: int = 1) -> tuple[Snapshot, ...]:
-    """Delete what `keep` does not retain, once there are so many of these, and return the remaining backups."""
+    """Delete the backups that `keep` does not retain, if there are at least `min_expired`. Returns the remaining
+    backups."""
     listing, control = repository.snapshots(), repository.task.control
     expired = _list_expired(repository, listing)
     if len(expired) >= min_expired:
         try:
             _forget(repository, expired)
             repository.prune()
-            return tuple([one.as_backup() for one in listing.backups if one.id not in expired])
+            return tuple([stored.as_backup() for stored in listing.backups if stored.id not in expired])
         except EngineConflict:
             pass  # Another program is using the repository, so this is left to the next backup.
         except EngineRefused as error:
             control.cleanup_problem = "" if control.is_cancelled else str(error)
         with suppress(EngineRefused):  # Some may be gone nevertheless.
             listing = repository.snapshots()
-    return tuple([one.as_backup() for one in listing.backups])
+    return tuple([stored.as_backup() for stored in listing.backups])
 
 
 def with_room(repository: Repository, upload: Callable[[], T]) -> T:
-    """Make a backup. If that fails, and `keep` can free some space, do so and try again. Recent backups only
-    go if the repository is still full then."""
+    """Make a backup. If that fails, and `keep` can free some space, do so and try again. Recent backups are only
+    deleted if the repository is still full after that."""
     try:
         return upload()
     except EngineRefused as error:
@@ -60,8 +61,8 @@ def with_room(repository: Repository, upload: Callable[[], T]) -> T:
 
 
 def _make_room(repository: Repository, *, is_full: bool, spares_recent: bool) -> bool:
-    """Return whether another attempt is worthwhile. Each kind of storage has its own words for being full, so expired
-    backups are deleted after any failure."""
+    """Delete old backups, and return whether another attempt is worthwhile. Each kind of storage has its own words for
+    being full, so expired backups are deleted after any failure."""
     try:
         repository.open()  # Unlike the other calls, this gives up soon if the repository does not answer.
         listing = repository.snapshots()
@@ -81,15 +82,15 @@ def _make_room(repository: Repository, *, is_full: bool, spares_recent: bool) ->
 
 
 def _list_expired(repository: Repository, listing: output.Listing, *, spares_recent: bool = True) -> list[str]:
-    backups = [one.as_backup() for one in listing.backups]
+    backups = [stored.as_backup() for stored in listing.backups]
     task = repository.task
     kept = {backup.id for backup in retention.kept_with_releases(backups, task.settings.keep, task.kept_snapshots)}
     if spares_recent:
         recent = retention.select_recent(backups, task.settings.keep, time.time_ns() // 1_000_000)
         kept |= {backup.id for backup in recent}
     # A snapshot that voids another one comes later than it, so it is never deleted earlier.
-    expired = [*listing.worthless, *[one for one in listing.backups if one.id[:8] not in kept]]
-    return [one.id for one in expired[:MAX_FORGOTTEN]]
+    expired = [*listing.worthless, *[stored for stored in listing.backups if stored.id[:8] not in kept]]
+    return [stored.id for stored in expired[:MAX_FORGOTTEN]]
 
 
 def _forget(repository: Repository, ids: list[str]) -> None:

@@ -26,13 +26,13 @@ class Command(Protocol):
     """A program that has been started."""
 
     def wait(self, timeout_s: float) -> Result | None:
-        """None if it still runs."""
+        """Wait for the program, and return its result, or None if it still runs."""
 
     def stop(self) -> str:
         """End it with all of its processes, and return its error output so far. restic gets time to remove its lock."""
 
     def transferred(self) -> int | None:
-        """The number of bytes that it has read and written. None if that is not known."""
+        """Return how many bytes it has read and written, or None if that is not known."""
 
 
 class Place(Protocol):
@@ -61,7 +61,8 @@ class Limit(NamedTuple):
     is_blind: bool = False
     can_cancel: bool = True
     ends_itself_s: float = 0.0
-    """restic is interrupted after this time in its own place, which is quicker than asking an engine to do so."""
+    """After this time, restic is interrupted from inside its own place, which is quicker than asking an engine to do
+    so."""
 
 
 OPENING = Limit(total_s=60, idle_s=60, stuck_s=60)
@@ -74,7 +75,7 @@ FINISHING = TRANSFER._replace(can_cancel=False)
 
 
 class TimeIsUp(EngineRefused):
-    """`errors` is what the command had written by then."""
+    """A command has exceeded its time limit. `errors` is what it had written by then."""
 
     def __init__(self, reason: str, errors: str) -> None:
         super().__init__(reason)

@@ -43,7 +43,7 @@ def await_save(command: Command, task: BackupTask) -> bool:
 
 @contextmanager
 def open_repository(task: BackupTask, place: Place, folder: Path) -> Iterator[Repository]:
-    """Log in, if the repository needs that."""
+    """Provide the task's repository, and log in if it needs that."""
     repository = Repository(place, task)
     with logged_in(repository, folder / KNOWN_HOSTS) if task.settings.is_sftp else nullcontext():
         yield repository
@@ -63,4 +63,4 @@ def carry_out(task: BackupTask, place: Place, folder: Path) -> tuple[Snapshot, .
         if task.kind == "check":
             repository.read_back(task.snapshot)
             return None
-        return tuple([one.as_backup() for one in repository.snapshots().backups])
+        return tuple([stored.as_backup() for stored in repository.snapshots().backups])

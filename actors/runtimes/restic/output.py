@@ -17,12 +17,12 @@ from .commands import Result
 UNFINISHED = "unfinished"
 """The tag of snapshots that are not backups, and are deleted at the next opportunity."""
 VOIDS = "voids"
-"""Its value is the ID of a snapshot that has turned out to be incomplete."""
+"""A tag whose value is the ID of a snapshot that has turned out to be incomplete."""
 LACKS = "lacks="
 """Begins a tag with a path whose files a backup lacks. It is percent-encoded, because commas separate tags."""
 UNSAVED = "unsaved"
 PROJECT = "project"
-"""Its value is the stack of a directory, and its path in the project. It is percent-encoded, too."""
+"""A tag whose value is the stack of a directory, and its path in the project. It is percent-encoded, too."""
 _FULL = re.compile(r"no space left|quota|insufficient storage|SSH_FX_FAILURE", re.IGNORECASE)
 """OpenSSH's SFTP server has no code of its own for a full disk."""
 _LINE = re.compile(r"^(Fatal: |error: |rclone: |subprocess ssh: )+")
@@ -30,7 +30,7 @@ _NOISE = re.compile(
     r"Is there a repository at|^the `unlock` command|^\s*$|^unlock|signal [\w /]{1,30} received|Permanently add"
 )
 _STACK_TRACE = re.compile(r"^goroutine \d{1,19} .*", re.MULTILINE | re.DOTALL)
-"""It follows the reason of a crash, which a truncated file in the repository can cause."""
+"""Matches the stack trace that follows the reason of a crash. A truncated file in the repository can cause one."""
 _UNOPENED = "unable to open config file: "
 _ABSENT = re.compile(
     r"stat .{1,4096}: (no such file or directory|not a directory)"  # a directory
@@ -60,7 +60,7 @@ class Stored(msgspec.Struct):
     hostname: str = ""
 
     def tag(self, name: str) -> str:
-        """The value of a tag `name=value`, or empty."""
+        """Return the value of a tag `name=value`, or an empty string."""
         return next((tag.partition("=")[2] for tag in self.tags if tag.startswith(f"{name}=")), "")
 
     def as_backup(self) -> Snapshot:
@@ -79,26 +79,31 @@ class Stored(msgspec.Struct):
 
 
 class Listing(NamedTuple):
-    """The snapshots of a volume: its backups, the oldest first, and those that are none."""
+    """The snapshots of a volume: its backups, oldest first, and the snapshots that do not count as backups."""
 
     backups: list[Stored]
     worthless: list[Stored]
 
 
 def read_snapshots(output: str, name: str = "", project_name: str = "") -> Listing:
-    """With a `project_name`, the output is that for all volumes, and this selects the one with these names."""
+    """Parse the output of `restic snapshots`. With a `project_name`, the output covers all volumes, and only the volume
+    with these names is selected."""
     stored = msgspec.json.decode(output.strip().splitlines()[-1], type=list[Stored] | None) or []
     if project_name:
         stored = _select_directory(stored, name, project_name)
-    voided = tuple([one.tag(VOIDS) for one in stored if one.tag(VOIDS)])
+    voided = tuple([snapshot.tag(VOIDS) for snapshot in stored if snapshot.tag(VOIDS)])
     listing = Listing([], [])
-    for one in sorted(stored, key=lambda one: ms_of(one.time)):
-        (listing.worthless if UNFINISHED in one.tags or one.id.startswith(voided) else listing.backups).append(one)
+    for snapshot in sorted(stored, key=lambda snapshot: ms_of(snapshot.time)):
+        if UNFINISHED in snapshot.tags or snapshot.id.startswith(voided):
+            listing.worthless.append(snapshot)
+        else:
+            listing.backups.append(snapshot)
     return listing
 
 
 def _select_directory(stored: list[Stored], name: str, project_name: str) -> list[Stored]:
-    """At a former path, untagged snapshots count, too: they are from an older version, or void another one."""
+    """Select the snapshots of a project's directory. At a former path, untagged snapshots count, too: they are from an
+    older version, or void another one."""
     former = {snapshot.hostname for snapshot in stored if unquote(snapshot.tag(PROJECT)) == project_name}
     return [
         snapshot
@@ -109,13 +114,13 @@ def _select_directory(stored: list[Stored], name: str, project_name: str) -> lis
 
 
 def ms_of(time: str) -> int:
-    """`2026-12-24T11:00:00.123456789+01:00`, with more digits than Python reads."""
+    """Convert a time such as `2026-12-24T11:00:00.123456789+01:00`, which has more digits than Python reads, to ms."""
     return round(datetime.fromisoformat(re.sub(r"(\.\d{1,6})\d*", r"\1", time)).timestamp() * 1_000)
 
 
 def has_no_repository(result: Result) -> bool:
-    """Whether the storage has answered that there is none. restic also asks "Is there a repository?" if it was not
-    reached at all."""
+    """Check whether the storage has answered that there is no repository. restic also asks "Is there a repository?" if
+    it was not reached at all."""
     answers = [line.partition(_UNOPENED)[2].strip() for line in result.errors.splitlines()]
     return result.code == _NO_REPOSITORY or any(map(_ABSENT.fullmatch, answers))
 
@@ -129,21 +134,23 @@ def may_be_full(errors: str) -> bool:
 
 
 def saved_id(result: Result) -> str:
-    """The snapshot that `restic backup` has made, which it also does if files could not be read."""
+    """Return the ID of the snapshot that `restic backup` has made. It makes one even if some files could not be
+    read."""
     found = re.search(r"(?m)^snapshot ([0-9a-f]{8,}) saved", result.output)
     return found[1] if found else ""
 
 
 def has_read_everything(result: Result) -> bool:
-    """It is normal that files of a running service disappear while they are copied. restic also reports it as an error
-    if it has uploaded a file again because the repository had lost it."""
+    """Check that a backup has read all files, ignoring harmless errors. It is normal that files of a running service
+    disappear while they are copied. restic also reports it as an error if it has uploaded a file again because the
+    repository had lost it."""
     errors = [line for line in result.errors.splitlines() if line.startswith("error")]
     are_harmless = bool(errors) and all(map(_HARMLESS.search, errors))
     return result.code == 0 or (result.code == _SOME_UNREAD and are_harmless)
 
 
 def reason_of(errors: str, settings: VolumeBackup) -> str:
-    """The lines that say what is wrong, without credentials."""
+    """Extract the lines that say what is wrong, without credentials."""
     errors = _STACK_TRACE.sub("", errors)
     lines = [_LINE.sub("", line).strip() for line in errors.splitlines() if not _NOISE.search(line)]
     text = "; ".join(dict.fromkeys([line for line in lines if line]))

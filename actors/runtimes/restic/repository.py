@@ -25,13 +25,15 @@ class _Lock(msgspec.Struct):
 
 
 def environment(task: BackupTask, repository: str) -> dict[str, str]:
-    """The variables of all commands. Passwords are only passed like this, so no process list contains them."""
+    """Return the environment of all commands. Passwords are only passed this way, so that no process list shows
+    them."""
     password = task.settings.password.strip()
     return task.settings.env | {"RESTIC_REPOSITORY": repository, "RESTIC_PASSWORD": password, "LC_ALL": "C"}
 
 
 class Repository:
-    """All methods raise EngineRefused, or EngineConflict if it is worth trying again."""
+    """The repository of a backup task. All methods raise EngineRefused, or EngineConflict if it is worth trying
+    again."""
 
     def __init__(self, place: Place, task: BackupTask) -> None:
         self.place, self.task = place, task
@@ -49,7 +51,8 @@ class Repository:
             raise EngineRefused(": ".join([str(error), *map(self.reason, last)])) from None
 
     def restic(self, what: str, *words: str, limit: Limit = TRANSFER) -> Result:
-        """If another program has locked the repository, this is repeated once its locks have turned out to be stale."""
+        """Run restic. If another program has locked the repository, and its locks turn out to be stale, run it
+        again."""
         script = _TIMED_RESTIC.format(seconds=limit.ends_itself_s) if limit.ends_itself_s else _RESTIC
         result = self.script(script, what, *words, limit=limit)
         if result.code == 127:
@@ -59,11 +62,11 @@ class Repository:
         return result
 
     def read(self, what: str, *words: str) -> str:
-        """The output of a command that changes nothing, and therefore need not wait for a lock."""
+        """Run a command that changes nothing, and therefore need not wait for a lock. Returns its output."""
         return self.checked(self.restic(what, *words, "--no-lock"))
 
     def checked(self, result: Result) -> str:
-        """The output of a command that has to succeed."""
+        """Return the output of a command, or raise an error if it has failed."""
         if result.code:
             raise (EngineConflict if output.is_locked(result) else EngineRefused)(self.reason(result.errors))
         return result.output
@@ -72,7 +75,8 @@ class Repository:
         return output.reason_of(errors, self.task.settings)
 
     def open(self, *, may_create: bool = False) -> bool:
-        """Returns whether the repository exists. Raises unless it has answered, and if it is known to have existed."""
+        """Open the repository, and return whether it exists. Raises an error if it does not answer, or if it is missing
+        although it is known to have existed."""
         result = self.restic("opening the repository", "cat", "config", "--no-lock", limit=OPENING)
         if not result.code or not output.has_no_repository(result):
             self.checked(result)
@@ -89,7 +93,7 @@ class Repository:
         return output.read_snapshots(self.read("listing the backups", "snapshots", "--json", *own), name, project_name)
 
     def ids(self, kind: str) -> set[str]:
-        """The files of the repository of one kind: index, packs, snapshots or locks."""
+        """List the repository's files of one kind: index, packs, snapshots or locks."""
         return set(self.read("reading the repository", "list", kind).split())
 
     def read_back(self, id: str) -> None:

@@ -28,13 +28,14 @@ class _Size(msgspec.Struct):
 
 
 def _free_mib(repository: Repository) -> int | None:
-    """The free space of the volume. None if an earlier attempt has begun to replace the data."""
+    """Prepare the volume, and return its free space. Returns None if an earlier attempt has begun to replace the
+    data."""
     words = repository.checked(repository.script(_STEPS, "preparing the volume", "begin", limit=FINISHING)).split()
     return None if words == ["replacing"] else int(words[-1])
 
 
 def restore(repository: Repository) -> tuple[Snapshot, ...] | None:
-    """Returns all backups of the volume, unless the repository can no longer be read."""
+    """Restore a backup, and return all backups of the volume, or None if the repository can no longer be read."""
     free_mib = _free_mib(repository)
     if free_mib is not None:
         try:
@@ -48,7 +49,7 @@ def restore(repository: Repository) -> tuple[Snapshot, ...] | None:
     except EngineRefused as error:
         raise EngineConflict(f"{error}; the data is incomplete until this succeeds") from None
     with suppress(EngineRefused):
-        return tuple([one.as_backup() for one in repository.snapshots().backups])
+        return tuple([stored.as_backup() for stored in repository.snapshots().backups])
     return None
 
 
@@ -57,7 +58,7 @@ def _fetch(repository: Repository, free_mib: int) -> None:
     if task.control.is_cancelled:
         raise EngineRefused(CANCELLED)
     listed = repository.snapshots().backups if repository.open() else []
-    found = [one for one in listed if one.id.startswith(task.snapshot)]
+    found = [stored for stored in listed if stored.id.startswith(task.snapshot)]
     if len(found) != 1:
         raise EngineRefused(f"the repository has no backup {task.snapshot} of {task.name}")
     needed_mib, options = _needs(repository, found[0])
@@ -80,8 +81,9 @@ def _save_present_data(repository: Repository) -> None:
 
 
 def _needs(repository: Repository, backup: output.Stored) -> tuple[int, tuple[str, ...]]:
-    """The room for a backup in MiB, and the options of `restic restore`. restic 0.15 and later can restore holes. They
-    also make holes of zeros that a database has reserved, so this is only done if the volume had some."""
+    """Return the room that a backup needs in MiB, and the options of `restic restore`. restic 0.15 and later can
+    restore holes. They also make holes of zeros that a database has reserved, so this is only done if the volume had
+    some."""
     shown = repository.read("measuring the backup", "stats", backup.id, "--mode", "restore-size", "--json")
     length_mib = msgspec.json.decode(shown.strip().splitlines()[-1], type=_Size).total_size >> 20
     used_mib = backup.as_backup().size_mib

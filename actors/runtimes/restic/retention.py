@@ -31,13 +31,14 @@ def select_recent(snapshots: Sequence[Snapshot], keep: Keep, now_ms: int) -> tup
 
 
 def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
-    """Those that stay, of these, which are ordered by time. Data that a restore has replaced always does."""
+    """Apply the retention policy to snapshots, which are ordered by time, and return the ones to keep. Data that a
+    restore has replaced is always kept."""
     if keep == Keep():
         return tuple(snapshots)
-    backups = [one for one in snapshots if not one.is_replaced]
-    complete = [one for one in backups if not one.lacks]
+    backups = [snapshot for snapshot in snapshots if not snapshot.is_replaced]
+    complete = [backup for backup in backups if not backup.lacks]
     staying = _select_ids(backups, keep) | _select_ids(complete, keep)
-    return tuple([one for one in snapshots if one.is_replaced or one.id in staying])
+    return tuple([snapshot for snapshot in snapshots if snapshot.is_replaced or snapshot.id in staying])
 
 
 def kept_with_releases(snapshots: Sequence[Snapshot], keep: Keep, held: Collection[str]) -> tuple[Snapshot, ...]:
@@ -50,10 +51,11 @@ def kept_with_releases(snapshots: Sequence[Snapshot], keep: Keep, held: Collecti
 
 
 def _select_ids(backups: Sequence[Snapshot], keep: Keep) -> set[str]:
-    staying = {one.id for one in backups[max(0, len(backups) - keep.last) :]}
-    staying |= {one.id for one in {one.history: one for one in backups}.values()}
+    staying = {backup.id for backup in backups[max(0, len(backups) - keep.last) :]}
+    last_of_history = {backup.history: backup for backup in backups}
+    staying |= {backup.id for backup in last_of_history.values()}
     for name, period_of in _PERIODS.items():
-        by_period = {period_of(datetime.fromtimestamp(one.time_ms / 1_000, UTC)): one for one in backups}
+        by_period = {period_of(datetime.fromtimestamp(backup.time_ms / 1_000, UTC)): backup for backup in backups}
         last_of_period = [*by_period.values()]
-        staying |= {one.id for one in last_of_period[max(0, len(last_of_period) - getattr(keep, name)) :]}
+        staying |= {backup.id for backup in last_of_period[max(0, len(last_of_period) - getattr(keep, name)) :]}
     return staying

@@ -25,7 +25,7 @@ _SET_UP = read_script(__file__, "set_up_ssh.sh")
 
 @contextmanager
 def logged_in(repository: Repository, known_hosts: Path) -> Iterator[None]:
-    """While this lasts, restic can use SFTP. The place provides $PRIVATE, a directory that ends with the job, and
+    """Let restic use SFTP within this context. The place provides $PRIVATE, a directory that ends with the job, and
     $USER_SSH if the user's keys and settings are not in $HOME/.ssh."""
     task = repository.task
     if task.creates_key:

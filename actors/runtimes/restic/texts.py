@@ -11,7 +11,8 @@ from .repository import Repository
 MAX_PART = 100_000
 """Linux limits a variable to 128 KiB."""
 MIN_EXPIRED = 24
-"""Deleting locks the whole repository, which volumes may share, so it is not done after each backup."""
+"""How many backups have to expire before they are deleted. Deleting locks the whole repository, which volumes may
+share."""
 _APPEND = 'umask 077; printf %s "$SECRET" >>"$PRIVATE/cluster.json" && printf %s "$PRIVATE/cluster.json"'
 
 

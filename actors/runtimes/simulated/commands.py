@@ -36,7 +36,7 @@ class SimulatedEnd:
         self._reads = ""
         """The command that reads the input: `cat` or `sh`."""
         self._exit_code = 0
-        """That of the last command."""
+        """The exit code of the last command."""
         buffers.on_client = self._go_on
         exit_code = self._run(target.command)
         if exit_code is not None:
@@ -45,17 +45,17 @@ class SimulatedEnd:
             self._end_of_input()
 
     def resize(self, rows: int, columns: int) -> None:
-        """Nothing depends on the size."""
+        """Do nothing, because nothing depends on the size."""
 
     def signal(self, name: str) -> None:
-        """All signals end it."""
+        """End the command, whatever the signal."""
         self._buffers.end(_INTERRUPTED)
 
     def close(self) -> None:
         self._buffers.end(_INTERRUPTED)
 
     def _run(self, words: tuple[str, ...]) -> int | None:
-        """The exit code, or None if the command reads the input from now on."""
+        """Run a command, and return its exit code, or None if it reads the input from now on."""
         match words:
             case ["echo", *said]:
                 self._write(" ".join(said) + "\n")
@@ -99,7 +99,7 @@ class SimulatedEnd:
             self._write("$ ")
 
     def _go_on(self) -> None:
-        """The client has sent something, or has taken output."""
+        """Continue after the client has sent input or taken output."""
         while self._buffers.exit_code is None and self._buffers.has_room:
             data = self._buffers.next_input()
             if not data:
@@ -121,7 +121,7 @@ class SimulatedEnd:
                 self._enter(line)
 
     def _type(self, key: bytes) -> None:
-        """A terminal shows what is typed, and passes on whole lines."""
+        """Handle a key as a terminal does: echo it, and pass on whole lines."""
         if key == _CTRL_C:
             self._buffers.end(_INTERRUPTED)
         elif key == _CTRL_D:

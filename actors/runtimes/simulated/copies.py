@@ -12,7 +12,7 @@ from .database_data import DatabaseData
 from .volumes import SimulatedVolume
 
 _COPY_STEPS = 50
-"""How often a program that copies data has nothing to say in each round, which takes a second."""
+"""How many polls of a program find no frame in each round. Together, they take a second."""
 
 
 class SimulatedReader:
@@ -23,7 +23,7 @@ class SimulatedReader:
         self._frames: Iterator[tuple[bytes, bytes] | None] = iter(())
 
     def write(self, data: bytes) -> None:
-        """A round begins after the current one."""
+        """Begin another round after the current one."""
         self._frames = chain(self._frames, self._round())
 
     def _round(self) -> Iterator[tuple[bytes, bytes] | None]:
@@ -35,11 +35,11 @@ class SimulatedReader:
         return next(self._frames, None)
 
     def close(self) -> None:
-        """Nothing is left."""
+        """There is nothing to release."""
 
 
 class SimulatedWriter:
-    """The program that writes what the other one has read."""
+    """The program that writes what a `SimulatedReader` has read."""
 
     def __init__(self, volume: SimulatedVolume) -> None:
         self._volume = volume
@@ -52,7 +52,7 @@ class SimulatedWriter:
         return b".", b""
 
     def close(self) -> None:
-        """Nothing is left."""
+        """There is nothing to release."""
 
 
 class SimulatedImageReader:
@@ -62,13 +62,13 @@ class SimulatedImageReader:
         self._frames = iter([*[None] * _COPY_STEPS, (b"d", id.encode()), (b".", b"")])
 
     def write(self, data: bytes) -> None:
-        """There is only one round."""
+        """Do nothing, because there is only one round."""
 
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
         return next(self._frames, None)
 
     def close(self) -> None:
-        """Nothing is left."""
+        """There is nothing to release."""
 
 
 class SimulatedImageWriter:
@@ -84,4 +84,4 @@ class SimulatedImageWriter:
         return b".", b""
 
     def close(self) -> None:
-        """Nothing is left."""
+        """There is nothing to release."""

@@ -11,7 +11,8 @@ Records = tuple[int, ...]
 
 
 class DatabaseData(msgspec.Struct, frozen=True, kw_only=True):
-    """Only members use the fields after `records`. `line` is empty unless the records belong to the `group`."""
+    """The data of a database. Only members use the fields after `records`. `line` is empty unless the records belong to
+    the `group`."""
 
     records: Records = ()
     group: str = ""
@@ -35,7 +36,7 @@ class Ledger:
         self.broken: list[str] = []
 
     def show(self, server: str, records: Records, offset: int) -> None:
-        """A server with these records lets clients see them up to an offset."""
+        """Record that a server with these records has let clients see them up to an offset."""
         if begins_with(self.told, records) and records != self.told:
             self.broken.append(f"lost: {server} serves without {len(self.told) - len(records)} acknowledged records")
         elif not begins_with(records, self.told):
@@ -44,5 +45,5 @@ class Ledger:
             self.told = records[:offset]
 
     def accept_loss(self) -> None:
-        """A user has chosen older data, with which the next server may continue."""
+        """Record that a user has chosen older data, with which the next server may continue."""
         self.told = ()

@@ -10,22 +10,23 @@ from .database_data import Ledger
 
 
 class DatabaseNetwork:
-    """reaches: whether two hosts are connected. copy_s: how long a full copy of a database takes."""
+    """The network between simulated databases. reaches: whether two hosts are connected. copy_s: how long a full copy
+    of a database takes."""
 
     def __init__(self, reaches: Callable[[str, str], bool] = lambda one, other: True) -> None:
         self.reaches = reaches
         self.copy_s = 0.5
         self.lock = RLock()
         self.members: dict[str, object] = {}
-        """Those that run, by address."""
+        """The running members, by address."""
         self.ledgers: defaultdict[str, Ledger] = defaultdict(Ledger)
-        """By volume."""
+        """The ledger of each database, by its volume."""
         self.copies = 0
         """The number of complete copies."""
         self._numbers = 0
 
     def new_number(self) -> int:
-        """For records, disks and addresses."""
+        """Return a unique number for a record, a disk or an address."""
         self._numbers += 1
         return self._numbers
 
@@ -34,4 +35,4 @@ class DatabaseNetwork:
 
     def broken(self) -> list[str]:
         """The violations in all databases."""
-        return [f"{volume}: {one}" for volume, ledger in self.ledgers.items() for one in ledger.broken]
+        return [f"{volume}: {violation}" for volume, ledger in self.ledgers.items() for violation in ledger.broken]

@@ -1,4 +1,4 @@
-"""The databases on one simulated engine: members of those with standbys, and plain replicas with a volume."""
+"""The databases on one simulated engine: members of databases with standbys, and plain replicas with a volume."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ STEP_NS = 20 * NS_PER_MS
 
 
 class SimulatedDatabases:
-    """`running` returns the engine's running replicas by ID."""
+    """The databases of one engine. `running` returns the engine's running replicas by ID."""
 
     def __init__(self, volumes: SimulatedVolumes, running: Callable[[], dict[str, DesiredReplica]]) -> None:
         self._volumes = volumes
@@ -28,7 +28,7 @@ class SimulatedDatabases:
         self.network = DatabaseNetwork()
         self._host = ""
         self.members: dict[str, SimulatedMember] = {}
-        """Those that run, by the ID of their replica."""
+        """The running members, by the ID of their replica."""
         self._channels: dict[str, MemberChannel] = {}
         self._stepped_ns = 0
 
@@ -37,7 +37,8 @@ class SimulatedDatabases:
         self.network, self._host = network, host
 
     def write(self, volume: str) -> None:
-        """A client commits in each replica with this volume that admits it, whatever the name of its service says."""
+        """Let a client commit in each replica with this volume that admits it, whatever the name of its service
+        says."""
         with self.network.lock:
             for id, wanted in self._running().items():
                 if volume not in named_volumes(wanted, written=True):
@@ -59,12 +60,12 @@ class SimulatedDatabases:
         """Return the data of the primary with this volume, if it runs here."""
         running = self._running()
         serving = [running[id] for id, member in self.members.items() if member.state == "serving"]
-        return self._volumes.named[volume] if any(volume in named_volumes(one) for one in serving) else None
+        return self._volumes.named[volume] if any(volume in named_volumes(replica) for replica in serving) else None
 
     # -- for the engine
 
     def start(self, id: str, wanted: DesiredReplica) -> str:
-        """A member starts. Returns its address."""
+        """Start a member, and return its address."""
         network, name = self.network, named_volumes(wanted, written=True)[0]
         with network.lock:
             member = SimulatedMember(network, self._host, self._volumes.named[name], network.ledgers[name])
@@ -72,7 +73,7 @@ class SimulatedDatabases:
         return member.address
 
     def end(self, id: str, *, is_clean: bool) -> None:
-        """Any replica has ended."""
+        """Handle the end of a replica, which need not be a member."""
         if (member := self.members.pop(id, None)) is not None:
             with self.network.lock:
                 member.stop(is_clean=is_clean)
@@ -80,7 +81,7 @@ class SimulatedDatabases:
             self._close_channel(id)
 
     def talk(self, id: str, buffers: ChannelBuffers) -> MemberChannel:
-        """The new channel replaces an earlier one."""
+        """Open a channel to a member. It replaces any earlier channel."""
         self._close_channel(id)
         self._channels[id] = MemberChannel(self.members[id], buffers)
         return self._channels[id]
@@ -90,7 +91,7 @@ class SimulatedDatabases:
             self._channels.pop(id).close()
 
     def close_channels(self) -> None:
-        """The engine has ended."""
+        """Close all channels, because the engine has ended."""
         for id in list(self._channels):
             self._close_channel(id)
 

@@ -18,7 +18,7 @@ from .steps import Step, Steps
 from .volumes import DECLARED_PATH
 
 DECLARES_VOLUME = "declares-volume"
-"""An image with this in its name does so."""
+"""An image declares a volume if its name contains this text."""
 
 
 class SimulatedRegistry:
@@ -30,7 +30,7 @@ class SimulatedRegistry:
         self._published: dict[str, int] = {}
 
     def publish(self, name: str) -> str:
-        """Returns the pinned name."""
+        """Give a name to a newer image, and return the pinned name."""
         self._published[name] = self._published.get(name, 0) + 1
         return self.newest(name)
 
@@ -57,11 +57,11 @@ class SimulatedUploadWriter:
         return b".", b""
 
     def close(self) -> None:
-        """Nothing is left."""
+        """There is nothing to release."""
 
 
 class SimulatedImages:
-    """The counterpart of `RuntimeImages`. `lock` is that of the engine, and `check_responds` raises EngineAway."""
+    """The counterpart of `RuntimeImages`. `lock` is the engine's lock, and `check_responds` raises EngineAway."""
 
     platform = ""
 
@@ -74,13 +74,13 @@ class SimulatedImages:
         """Parts of the names of images that declare volumes."""
         self.volume_path = DECLARED_PATH
         self.registry = SimulatedRegistry()
-        """Engines can have the same one."""
+        """Several engines can share a registry."""
         self.names: dict[str, str] = {}
         """The pinned names of the images that other names mean on this machine, where users can change them."""
         self.disk: Disk | None = None
         self._marks: dict[str, int] = {}
         self._layers: dict[str, tuple[str, ...]] = {}
-        """Only uploaded images have any."""
+        """The layers of each image. Only uploaded images have any."""
         self._meanings: dict[tuple[str, str], str] = {}
         """What the name of a service's image meant when the pinned image was pulled."""
 
@@ -105,7 +105,7 @@ class SimulatedImages:
         return pinned if found == self._meanings.get((spec.image, pinned)) else found
 
     def check_login(self, login: RegistryLogin) -> Steps[None]:
-        """Its registry accepts all passwords but `wrong`."""
+        """Check a login. The simulated registry accepts every password except `wrong`."""
         yield Step(kind="list")
         if login.password == "wrong":
             raise EngineRefused("unauthorized")
@@ -115,8 +115,8 @@ class SimulatedImages:
         return (self.volume_path,) if any(name in image for name in self.with_volumes) else ()
 
     def pull(self, image: str, *, asks_registry: bool) -> str:
-        """All images have a digest, except for those that were built, or whose name contains `missing`, which are in no
-        registry."""
+        """Pull an image. Every image has a digest, unless it was built or its name contains `missing`; such images are
+        in no registry."""
         if ("missing" in image or image.startswith("sha256:")) and image not in (*self.names, *self.present):
             raise EngineRefused(f"no such image: {image}", is_gone=True)
         if image.startswith("sha256:"):
@@ -140,7 +140,8 @@ class SimulatedImages:
         self._marks[id] = mark
 
     def find(self, image: str, platform: str) -> ImageHere | None:
-        """Newer images have higher IDs. All are for the platform of their engine."""
+        """See `RuntimeImages.find`. Newer images have higher IDs, and all images are for the platform of their
+        engine."""
         if platform and self.platform not in ("", platform):
             return None
         with self._lock:
@@ -185,6 +186,6 @@ class SimulatedImages:
             self.present[upload.id], self._layers[upload.id] = None, upload.layers
 
     def prune(self, needed: frozenset[str]) -> None:
-        """Remove all other images."""
+        """Remove all images that are not `needed`."""
         self.present = {image: None for image in self.present if image in needed}
         self.names = {name: pinned for name, pinned in self.names.items() if pinned in needed}

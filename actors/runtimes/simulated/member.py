@@ -40,7 +40,7 @@ class _Standby(NamedTuple):
 
 
 class SimulatedMember:
-    """It only acts in `step`. Its `data` is in the volume, and everything else ends with its container."""
+    """A member, which only acts in `step`. Its `data` is in the volume, and everything else ends with its container."""
 
     def __init__(self, network: DatabaseNetwork, host: str, volume: SimulatedVolume, ledger: Ledger) -> None:
         self._network = network
@@ -55,7 +55,7 @@ class SimulatedMember:
         self._now_ns = self._busy_until_ns = self._accompanied_ns = 0
         self._is_paused = False
         self._standbys: dict[int, _Standby] = {}
-        """Of a primary, by slot."""
+        """The standbys of a primary, by slot."""
         self._barrier = 0
         self._waiting: list[int] = []
         """The offsets of the commits that no standby has confirmed yet."""
@@ -70,13 +70,14 @@ class SimulatedMember:
         return f"{self._network.new_number():08x}"
 
     def _store(self, *, claims: bool = False, **changed: Any) -> None:
-        """Nothing is written to a volume before the member has begun to create or copy data there."""
+        """Change the member's data. Nothing is written to a volume before the member has begun to create or copy data
+        there."""
         self.data = replace(self.data, **changed)
         if claims or self._volume.database.disk:
             self._volume.database = self.data
 
     def _append(self) -> int:
-        """Returns the offset after the new record."""
+        """Append a record, and return the offset after it."""
         self._store(records=(*self.data.records, self._network.new_number()))
         return len(self.data.records)
 
@@ -90,7 +91,7 @@ class SimulatedMember:
         data, is_sealed = self.data, self.state == "sealed"
         line = ",".join([f"{epoch}:{start}" for epoch, start in data.line])
         at = f"{len(data.records)} {line}" if is_sealed else "0 -"
-        lags = [f"{slot}:{len(data.records) - one.offset}" for slot, one in sorted(self._standbys.items())]
+        lags = [f"{slot}:{len(data.records) - standby.offset}" for slot, standby in sorted(self._standbys.items())]
         words = {
             "streams=1": self._now_ns < self._streams_until_ns,
             "copies=1": self._copied_ns is not None,
@@ -172,7 +173,7 @@ class SimulatedMember:
         if self.state in ("leading", "serving"):
             if is_clean:
                 self._append()
-                for standby in [one.member for one in self._standbys.values()]:
+                for standby in [follower.member for follower in self._standbys.values()]:
                     if standby.state == "following" and standby._primary() is self:
                         standby._receive(self)
                         standby._streams_until_ns = 0
@@ -180,11 +181,13 @@ class SimulatedMember:
             self._become("stopping")
         elif self.state == "following":
             if is_clean and (primary := self._primary()) is not None:
-                primary._standbys = {slot: one for slot, one in primary._standbys.items() if one.member is not self}
+                primary._standbys = {
+                    slot: follower for slot, follower in primary._standbys.items() if follower.member is not self
+                }
             self._become("busy")
 
     def _start(self) -> None:
-        """In epoch 0, only the order says who the founder is. After that, every start is sealed."""
+        """Start the server. In epoch 0, only the order says who the founder is. After that, every start is sealed."""
         if self.data.epoch or (self._order is not None and self._order.verb != "found"):
             offset = len(self.data.records)
             self._store(line=tuple([(epoch, start) for epoch, start in self.data.line if start < offset]))
@@ -195,15 +198,18 @@ class SimulatedMember:
     # -- the primary
 
     def _promote(self, order: ReadOrder) -> None:
-        """Only from the position for which it was elected, which also means: only once."""
+        """Promote the member, but only from the position for which it was elected. It can therefore only happen
+        once."""
         if order.line == (*self.data.line, (order.epoch, len(self.data.records))):
             self._store(line=order.line)
             self._barrier = self._append()
             self._become("leading")
 
     def _lead(self) -> None:
-        self._standbys = {slot: one for slot, one in self._standbys.items() if self._now_ns - one.heard_ns < ALONE_NS}
-        confirmed = max([one.offset for one in self._standbys.values()], default=0)
+        self._standbys = {
+            slot: standby for slot, standby in self._standbys.items() if self._now_ns - standby.heard_ns < ALONE_NS
+        }
+        confirmed = max([standby.offset for standby in self._standbys.values()], default=0)
         if self._standbys or self.data.epoch == 0:
             self._accompanied_ns = self._now_ns
         if self._standbys and confirmed >= self._barrier:
@@ -212,16 +218,17 @@ class SimulatedMember:
             self.stop(is_clean=False)
 
     def _serve(self, offset: int) -> None:
-        """Clients learn of the records up to this offset."""
+        """Let clients see the records up to this offset."""
         if self._upgrade == "export":
             self.state = "serving"
         elif self.state != "serving" or (self._waiting and self._waiting[0] <= offset):
             self._ledger.show(f"the member on {self._host}", self.data.records, offset)
-            self._ledger.acknowledged += len([one for one in self._waiting if one <= offset])
-            self.state, self._waiting = "serving", [one for one in self._waiting if one > offset]
+            self._ledger.acknowledged += len([commit for commit in self._waiting if commit <= offset])
+            self.state = "serving"
+            self._waiting = [commit for commit in self._waiting if commit > offset]
 
     def write(self) -> None:
-        """A client commits, if the member admits it."""
+        """Let a client commit, if the member admits it."""
         if self.state == "serving" and not self._is_paused and self._upgrade != "export":
             self._waiting.append(self._append())
             if self.data.epoch == 0:
@@ -230,7 +237,8 @@ class SimulatedMember:
     # -- standbys
 
     def _primary(self) -> SimulatedMember | None:
-        """The member at the ordered address, if it can be reached and has the replication slots of this epoch."""
+        """Return the member at the ordered address, if it can be reached and has the replication slots of this
+        epoch."""
         other = None if self._order is None else self._network.members.get(self._order.address)
         if not isinstance(other, SimulatedMember) or not self._network.reaches(self._host, other._host):
             return None
@@ -259,7 +267,8 @@ class SimulatedMember:
             self._store(records=primary.data.records)
 
     def _copy(self, primary: SimulatedMember, line: Line) -> None:
-        """The present data stays until the copy is complete. That of another database is never replaced."""
+        """Copy the primary's data. The present data stays until the copy is complete, and another database's data is
+        never replaced."""
         self._is_foreign = not begins_with(primary.data.records, self.data.records[:1])
         if self._is_foreign:
             return
@@ -274,6 +283,6 @@ class SimulatedMember:
 
 
 def _leads_to(data: DatabaseData, line: Line) -> bool:
-    """Whether its history is a beginning of that one."""
+    """Check whether the history of this data is a prefix of `line`."""
     own = len(data.line)
     return line[:own] == data.line and (len(line) == own or len(data.records) <= line[own][1])

@@ -21,14 +21,14 @@ class MemberChannel:
         buffers.on_client = self._read
 
     def resize(self, rows: int, columns: int) -> None:
-        """Nothing depends on the size."""
+        """Do nothing, because nothing depends on the size."""
 
     def signal(self, name: str) -> None:
-        """All signals end it."""
+        """Close the channel, whatever the signal."""
         self.close()
 
     def close(self) -> None:
-        """The member continues."""
+        """End the channel. The member keeps running."""
         self._buffers.end(0)
 
     def report(self, now_ns: int) -> None:
@@ -47,11 +47,11 @@ class MemberChannel:
 
 
 def _order_in(text: bytes) -> ReadOrder | None:
-    """None if it is malformed."""
+    """Parse an order, or return None if it is malformed."""
     try:
         group, disk, slot, epoch, verb, address, line, _ = text.decode().split()
         pairs = [pair.split(":") for pair in line.split(",") if line != "-"]
-        history = tuple([(int(one), int(start)) for one, start in pairs])
+        history = tuple([(int(line_epoch), int(start)) for line_epoch, start in pairs])
         return ReadOrder(group, disk, int(slot), int(epoch), verb, "" if address == "-" else address, history)
     except ValueError:
         return None

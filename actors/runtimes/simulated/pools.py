@@ -19,7 +19,7 @@ _Volumes = dict[str, SimulatedVolume]
 _Stream = tuple[str, dict[str, tuple[list[tuple[ReplicaKey, int]], DatabaseData]]]
 """The base, and the data of each volume."""
 _STEPS = 5
-"""How often a program has nothing to say before it delivers."""
+"""How many polls of a program find no frame before it delivers."""
 
 
 class _Pool(msgspec.Struct):
@@ -35,7 +35,7 @@ class SimulatedPools:
         self._volumes, self._check_responds = volumes, check_responds
         self.now_ns: Callable[[], int] = lambda: 0
         self.guard = Guard()
-        """Of the fence program, which `scenarios/hosts/fence.py` runs."""
+        """The guard of the fence program, which `scenarios/hosts/fence.py` runs."""
         self.fenced: dict[str, None] = {}
         self.signalled_ns: dict[str, int] = {}
         self.notes: dict[str, bytes] = {}
@@ -124,7 +124,7 @@ class SimulatedPools:
         snapshots = self.all[pool].snapshots
         if snapshot not in snapshots or (base and base not in snapshots):
             raise EngineRefused("a snapshot is missing")
-        volumes = {name: (list(one.written_ns.items()), one.database) for name, one in snapshots[snapshot].items()}
+        volumes = {name: (list(data.written_ns.items()), data.database) for name, data in snapshots[snapshot].items()}
         return _Program([(b"d", msgspec.msgpack.encode((base, volumes)))], lambda _: None)
 
     def receive(self, pool: str, snapshot: str) -> _Program:
@@ -167,4 +167,4 @@ class _Program:
         return b".", b""
 
     def close(self) -> None:
-        """Nothing is left."""
+        """There is nothing to release."""

@@ -1,4 +1,4 @@
-"""The repositories of simulated engines. Like those of restic, one that is created twice at once is destroyed."""
+"""The repositories of simulated engines. As with restic, a repository is destroyed if it is created twice at once."""
 
 from __future__ import annotations
 
@@ -25,15 +25,15 @@ class SimulatedRepositories:
         self.epoch_ns = 0
         self.takes_s: dict[str, float] = {}
         self.backups: dict[tuple[str, str], dict[Snapshot, SimulatedVolume]] = {}
-        """By repository and volume."""
+        """The backups by repository and volume."""
         self.is_intact: dict[str, bool] = {}
-        """For each repository that exists."""
+        """Whether each existing repository is intact."""
         self._made = 0
 
     def carry_out(
         self, task: BackupTask, volumes: dict[str, SimulatedVolume], now_ns: Callable[[], int]
     ) -> Steps[tuple[Snapshot, ...] | None]:
-        """See `RuntimeVolumes.back_up`. `volumes` are those of the engine."""
+        """See `RuntimeVolumes.back_up`. `volumes` are the engine's volumes."""
         to = task.settings.to
         if task.kind == "backup" and task.settings.pause and task.volume in volumes:
             max_pause_s = PAUSED_FOR_RELEASE.ends_itself_s if task.release else math.inf
@@ -92,7 +92,7 @@ def _name_of(task: BackupTask) -> str:
 
 
 def _wait(task: BackupTask, takes_s: float, now_ns: Callable[[], int]) -> Steps[None]:
-    """A job that takes longer than a minute is stuck from then on."""
+    """Let a job take its time. After a minute, it is reported as stuck."""
     began_ns = now_ns()
     while not task.control.is_cancelled and now_ns() < began_ns + ns_from_s(takes_s):
         task.control.stuck = "it has made no progress" if now_ns() > began_ns + ns_from_s(60) else ""

@@ -82,9 +82,9 @@ class EngineFaults(msgspec.Struct, frozen=True, kw_only=True):
     lost_events: float = 0.0
     """The fraction of changes without an event."""
     is_away: bool = False
-    """It does not respond. Replicas continue."""
+    """The engine does not respond, but its replicas keep running."""
     is_frozen: bool = False
-    """The same, but its requests only fail after FROZEN_MS."""
+    """Like `is_away`, except that requests only fail after FROZEN_MS."""
     ignored_signals: float = 0.0
     """The fraction of replicas that ignore the stop signal."""
 
@@ -112,7 +112,7 @@ class _Replica(msgspec.Struct, kw_only=True, eq=False):
     """When it was ended. None if it ended by itself."""
     why: str = ""
     output: tuple[OutputLine, ...] = ()
-    """Writes a line when it starts, and another one with the reason when it ends."""
+    """A replica writes one line when it starts, and another with the reason when it ends."""
     member_address: str = ""
     is_stopped: bool = False
     """Whether a user has stopped it."""
@@ -130,7 +130,7 @@ class SimulatedEngine:
         self.address = ""
         self.answered_s = 0.0
         self.routing = Routing()
-        """The last one that its client has sent."""
+        """The last routing that its client has sent."""
         self.strays: tuple[ComposeStray, ...] = ()
         self.rivals: Mapping[str, ComposeRival] = {}
         """What Docker Compose runs, by the full name of the service."""
@@ -163,17 +163,17 @@ class SimulatedEngine:
         self._writes: dict[str, list[VolumeUse]] = {}
         """To which volumes running replicas write, by their IDs."""
         self.start_times_s: Mapping[str, float] = {}
-        """By service: how long its replicas need at least until they answer, or how long those of a job run."""
+        """By service: how long its replicas need at least until they answer, or how long the replicas of a job run."""
         self.job_s: float | None = None
         """How long the replicas of other jobs run, unless their spec says so. None: until they are stopped."""
         self.outages: list[HostOutage] = []
-        """Those that it was told to begin."""
+        """The outages that it was told to begin."""
         self.memory_mib: int | None = None
         """What its replicas can use together."""
         self.machine: MachineUsage | None = None
         self.access = HostAccess()
         self.disk = SimulatedDisk()
-        """That of its host. While it is full or read-only, no replica can be created."""
+        """The disk of its host. While that is full or read-only, no replica can be created."""
         self.refuses_mounts = ""
         """Why containers with host directories are refused. Empty: they are allowed."""
         self.neighbours: dict[str, list[str]] = {}
@@ -696,6 +696,9 @@ def _usage_of(replica: _Replica) -> ReplicaUsage:
 
 def _seen(replica: _Replica, cut_off: Collection[str] = ()) -> ObservedReplica:
     wanted = replica.wanted
+    engine_health: Literal["", "passing", "failing"] = ""
+    if replica.shown_health is not None:
+        engine_health = "passing" if replica.shown_health else "failing"
     return ObservedReplica(
         id=replica.id,
         key=wanted.key,
@@ -717,7 +720,7 @@ def _seen(replica: _Replica, cut_off: Collection[str] = ()) -> ObservedReplica:
         is_cut_off=wanted.stack in cut_off,
         is_member=bool(wanted.spec.standbys),
         member_address=replica.member_address,
-        engine_health="" if replica.shown_health is None else "passing" if replica.shown_health else "failing",
+        engine_health=engine_health,
         shows_health=replica.shown_health is not None,
         traefik_ports=() if replica.shown_health is None else find_traefik_ports(wanted.spec.container_labels, ()),
     )

@@ -31,7 +31,7 @@ from .volumes import SimulatedVolume, VolumeUse, anonymous_volumes, named_volume
 
 class SimulatedVolumes:
     """The counterpart of `RuntimeVolumes`. All arguments come from the engine: `check_responds` raises EngineAway,
-    `replicas` returns those that exist, and `running` those that run."""
+    `replicas` returns all replicas, and `running` the running ones."""
 
     def __init__(
         self,
@@ -54,15 +54,15 @@ class SimulatedVolumes:
         self.named: dict[str, SimulatedVolume] = {}
         """The named volumes, and directories by their paths. The engine adds what replicas have written to them."""
         self.repositories = SimulatedRepositories()
-        """Engines can have the same ones."""
+        """Several engines can share these repositories."""
         self.local_repositories: SimulatedRepositories | None = None
-        """Those in directories, if they are apart from the others."""
+        """The repositories in directories, if they are separate from the remote ones."""
         self.uses: list[VolumeUse] = []
         self._received: dict[str, str] = {}
         """The marks of copies, by name."""
 
     def share_remote_repositories(self, repositories: SimulatedRepositories) -> None:
-        """Use the same remote repositories as other hosts. Those in directories stay on this host."""
+        """Use the same remote repositories as other hosts. Repositories in directories stay on this host."""
         self.repositories, self.local_repositories = repositories, SimulatedRepositories()
         self.local_repositories.epoch_ns = repositories.epoch_ns
 
@@ -72,7 +72,7 @@ class SimulatedVolumes:
         self.named = {name: SimulatedVolume() for name in named_volumes(wanted)} | self.named
 
     def written_by(self, wanted: DesiredReplica) -> list[SimulatedVolume]:
-        """The volumes to which a replica writes."""
+        """List the volumes to which a replica writes."""
         named = [self.named[name] for name in named_volumes(wanted, written=True)]
         return named + [self.anonymous[volume] for volume in anonymous_volumes(wanted)]
 
@@ -127,7 +127,7 @@ class SimulatedVolumes:
             if self.is_mounted(task.volume):
                 raise EngineConflict(f"{task.volume} is in use")
             self.named.setdefault(task.volume, SimulatedVolume())  # Mounting it creates it.
-        task.control.empty = tuple([one for one in task.anonymous if one.path in self.empty_paths])
+        task.control.empty = tuple([volume for volume in task.anonymous if volume.path in self.empty_paths])
         local = self.local_repositories if task.settings.to.startswith("/") else None
         return (yield from (local or self.repositories).carry_out(task, self.named, self._now_ns))
 
@@ -154,7 +154,7 @@ class SimulatedVolumes:
     def of_slot(self, cluster: str, service: str, slot: int) -> Steps[tuple[str, ...]]:
         yield from ()
         wanted = cluster, service, slot
-        return tuple([one.name for one in self.anonymous if (one.cluster, one.service, one.slot) == wanted])
+        return tuple([data.name for data in self.anonymous if (data.cluster, data.service, data.slot) == wanted])
 
     def unused(self) -> Steps[tuple[SlotData, ...]]:
         if self.anonymous:
@@ -169,7 +169,7 @@ class SimulatedVolumes:
     def send(self, name: str) -> tuple[VolumeSettings, SimulatedReader]:
         with self._lock:
             self._check_responds()
-            slot = next((one for one in self.anonymous if one.name == name), None)
+            slot = next((data for data in self.anonymous if data.name == name), None)
             if slot is not None:
                 labels = {"slot": msgspec.json.encode(slot).decode()}
                 return VolumeSettings(labels=labels), SimulatedReader(self.anonymous[slot])
@@ -180,7 +180,7 @@ class SimulatedVolumes:
     def receive(self, name: str, settings: VolumeSettings, mark: str) -> SimulatedWriter:
         with self._lock:
             self._check_responds()
-            slots = {one.name: one for one in self.anonymous}
+            slots = {data.name: data for data in self.anonymous}
             is_taken = bool(self._fingerprint(name)) if is_directory(name) else name in self.named or name in slots
             if is_taken and self._received.get(name) != mark:
                 raise EngineRefused(f"it already has a volume {name}")

@@ -16,8 +16,8 @@ DECLARED_PATH = "/declared"
 class SimulatedVolume(msgspec.Struct, kw_only=True):
     """The data of a volume. Replicas write to it all the time while they run.
 
-    written_ns: until when each replica has written, in the order in which they began. history: that of its backups,
-    once it has any. paused_until_ns: a backup has paused its replicas, which only members of databases notice.
+    written_ns: until when each replica has written, in the order in which they began. history: the history of its
+    backups, once it has any. paused_until_ns: a backup has paused its replicas, which only members of databases notice.
     """
 
     written_ns: dict[ReplicaKey, int] = {}
@@ -26,11 +26,11 @@ class SimulatedVolume(msgspec.Struct, kw_only=True):
     paused_until_ns: int = 0
 
     def contains(self, other: SimulatedVolume) -> bool:
-        """Whether nothing that was written to the other copy is missing here."""
+        """Check that this copy has everything that was written to the other one."""
         return all(self.written_ns.get(writer, -1) >= until_ns for writer, until_ns in other.written_ns.items())
 
     def copy(self) -> SimulatedVolume:
-        """The data as it is now."""
+        """Return a copy of the data as it is now."""
         return SimulatedVolume(written_ns=dict(self.written_ns), database=self.database)
 
 
@@ -45,7 +45,7 @@ class VolumeUse(msgspec.Struct, kw_only=True, eq=False):
 
 
 def named_volumes(wanted: DesiredReplica, *, written: bool = False) -> tuple[str, ...]:
-    """The named volumes and the directories of a replica, or only those to which it writes."""
+    """List the named volumes and directories of a replica. With `written`, list only the ones to which it writes."""
     named = [mount for mount in wanted.spec.volumes if mount.type == "volume" and mount.source]
     names = [volume_name(wanted, mount) for mount in named if not (written and mount.read_only)]
     return *names, *[normalized(mount.source) for mount in wanted.spec.volumes if is_data(mount)]
@@ -60,7 +60,7 @@ def with_declared_volume(wanted: DesiredReplica, path: str) -> DesiredReplica:
 
 
 def anonymous_volumes(wanted: DesiredReplica) -> tuple[SlotData, ...]:
-    """The anonymous volumes of a replica, which are those of its slot."""
+    """List the anonymous volumes of a replica, which belong to its slot."""
     return tuple(
         [
             SlotData(
