@@ -11,11 +11,12 @@ from .decisions import FRESH_MS, PoolFacts, list_successors, why_no_takeover
 from .orders import PoolStatus
 
 MAX_AGE_MS = 60_000
-"""An older copy is a problem, even if nothing has failed. So is this time without a copy for a failover."""
+"""A copy older than this is a problem, even if nothing has failed. So is having no copy for a failover for this
+long."""
 
 
 class Copy(NamedTuple):
-    """What a target has. `age_ms` is None without a copy, or if this leader has never heard from the target."""
+    """The copy on one target. `age_ms` is None without a copy, or if this leader has never heard from the target."""
 
     engine: str
     node: str
@@ -48,13 +49,13 @@ class PoolCondition(NamedTuple):
 
     @property
     def usable_copies(self) -> list[Copy]:
-        """Those with which a user could continue now, newest first."""
+        """The copies with which a user could continue now, newest first."""
         usable = [copy for copy in self.copies if copy.exists and copy.is_reachable]
         return sorted(usable, key=lambda copy: (copy.age_ms is None, copy.age_ms))
 
     @property
     def heirs(self) -> list[Copy]:
-        """Those that are ready for an automatic failover, in the order in which they would be chosen."""
+        """The copies that are ready for an automatic failover, in the order in which they would be chosen."""
         return [copy for engine in list_successors(self.facts) for copy in self.copies if copy.engine == engine]
 
 

@@ -27,9 +27,9 @@ class PoolFacts(NamedTuple):
     pool: Pool
     survey: Survey
     statuses: Mapping[str, PoolStatus]
-    """Only recent ones."""
+    """The status of each host that has reported recently."""
     useless_ms: Mapping[str, int]
-    """For how long each target has not been `is_useful`."""
+    """For how long `is_useful` has been false for each target."""
     keeps_majority: bool
     """Whether the cluster could decide anything without the source."""
     wall_ms: int
@@ -146,7 +146,8 @@ def _begin_takeover(facts: PoolFacts) -> Iterator[Decision]:
 
 
 def _finish_takeover(facts: PoolFacts, successor: str) -> Iterator[Decision]:
-    """The successor renews no lease, even after a restart. Once the last lease has expired, the source has stopped."""
+    """Complete a failover once the last lease has expired, which means that the source has stopped. The successor
+    renews no lease, even after a restart."""
     pool, status = facts.pool, facts.finished_status(successor)
     node, source = facts.name_node(successor), facts.name_node(pool.source)
     cancel = PoolStep("unseal"), f"leave {pool.stack} on {source}"
@@ -195,7 +196,8 @@ def _convert_volumes(facts: PoolFacts) -> Iterator[Decision]:
 
 
 def _review_targets(facts: PoolFacts) -> Iterator[Decision]:
-    """A copy is only given up while enough others are current. An absent host would delete it at an unknown time."""
+    """Decide which targets to add or retire. A copy is only given up while enough others are current. An absent host
+    would delete it at an unknown time."""
     pool, survey = facts.pool, facts.survey
     targets, needed = pool.target_engines, pool.count - 1
     if survey.move_target is not None:
@@ -209,21 +211,24 @@ def _review_targets(facts: PoolFacts) -> Iterator[Decision]:
             yield Decision(PoolStep("add", engine), f"copy {pool.stack} to {host.node}", "it has too few copies")
     current = [engine for engine in targets if facts.is_useful(engine) and facts.has_copy(engine, 0, FRESH_MS)]
     is_protected = why_no_heirs(facts) or set(current[:needed]) <= set(list_successors(facts))
-    for engine in targets if 0 < needed <= len(current) and is_protected else ():
-        if engine in facts.statuses and engine not in current[:needed] and not _is_returning(facts, engine):
-            action = f"delete the copy of {pool.stack} on {facts.name_node(engine)}"
-            yield Decision(PoolStep("retire", engine), action, "enough other copies are current")
+    if 0 < needed <= len(current) and is_protected:
+        for engine in targets:
+            if engine in facts.statuses and engine not in current[:needed] and not _is_returning(facts, engine):
+                action = f"delete the copy of {pool.stack} on {facts.name_node(engine)}"
+                yield Decision(PoolStep("retire", engine), action, "enough other copies are current")
 
 
 def _is_given_up(facts: PoolFacts, engine: str) -> bool:
     """Check whether a target needs a substitute. A source that was just replaced is known to be gone."""
-    recent = [one.former_engine for one in facts.pool.takeovers if facts.wall_ms - one.at_ms < REPLACE_MS]
+    recent = [
+        takeover.former_engine for takeover in facts.pool.takeovers if facts.wall_ms - takeover.at_ms < REPLACE_MS
+    ]
     return facts.useless_ms.get(engine, 0) >= REPLACE_MS or (engine in recent and not facts.is_reachable(engine))
 
 
 def _is_returning(facts: PoolFacts, engine: str) -> bool:
     """Check whether a replaced source is catching up. It needs its pool in any case, for its later writes. Just after
     a boot, it can report a problem, or be out of the source's reach."""
-    is_former = any(one.former_engine == engine for one in facts.pool.takeovers)
+    is_former = any(takeover.former_engine == engine for takeover in facts.pool.takeovers)
     is_settling = not facts.is_useful(engine) and facts.useless_ms[engine] < REPLACE_MS
     return is_former and (is_settling or not (facts.has_copy(engine) or facts.statuses[engine].problem))

@@ -63,7 +63,8 @@ def _is_suspended(facts: PoolFacts) -> bool:
 
 
 def _may_get_last_copy(facts: PoolFacts, engine: str) -> bool:
-    """Even a host that cannot continue the stack should have it, because the source may never return."""
+    """Check whether a host may still get the last copy. Even a host that cannot continue the stack should have it,
+    because the source may never return."""
     status = facts.statuses.get(engine)
     if _has_last_copy(facts, engine) or (status is not None and status.is_shutting_down):
         return False
@@ -84,7 +85,7 @@ def _list_recipients(facts: PoolFacts) -> list[str]:
 
 
 def _list_working_recipients(facts: PoolFacts) -> list[str]:
-    """A drain is in no hurry, so it only stops a stack while copying works."""
+    """List the recipients for which copying works. A drain is in no hurry, so it only stops a stack if there is one."""
     working = [engine for engine, status in facts.statuses.items() if not status.problem]
     return [engine for engine in _list_recipients(facts) if engine in working and facts.pool.source in working]
 

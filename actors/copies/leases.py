@@ -13,7 +13,7 @@ RENEW_MS = 2_000
 KNOCK_MS = 3_000
 """After this silence, a host tries to connect to the other machine."""
 LOST_MS = 5_000
-"""After this one, the source asks the leader to release it from the heir."""
+"""After this silence, the source asks the leader to release it from the heir."""
 STOP_MS, KILL_MS = 15_000, 19_000
 PROMISE_MS = 25_000
 
@@ -31,19 +31,21 @@ class SourceLeases:
         """The targets whose frozen servers promise as much as stopped ones."""
 
     def count_again(self, now_ms: int) -> None:
-        """This server has stalled, and knows as little as after a start."""
+        """Start counting again. After a stall, this server knows as little as after a start."""
         self._added_ms = dict.fromkeys(self._added_ms, now_ms)
         self._renewed_ms, self._confirmed = dict(self._added_ms), set()
 
     def follow_order(self, targets: Iterable[str], heirs: tuple[str, ...], now_ms: int) -> None:
-        """A new heir needs another snapshot before a failover, and counts from the arrival of that."""
+        """Adopt the targets and heirs of a new order. A new heir needs another snapshot before a failover, and counts
+        from that snapshot's arrival."""
         self._added_ms = {host: self._added_ms.get(host, now_ms) for host in targets}
         self._renewed_ms = {host: self._renewed_ms.get(host, now_ms) for host in self._added_ms}
         self._renewed_ms |= {host: now_ms for host in heirs if host not in self._heirs}
         self._heirs = heirs
 
     def record_answer(self, host: str, asked_ms: int) -> None:
-        """An answer that has waited during a stall of this server says nothing about the time since."""
+        """Renew a lease after an answer. An answer that has waited during a stall of this server says nothing about the
+        time since."""
         if host in self._renewed_ms and asked_ms >= self._added_ms[host]:
             self._renewed_ms[host] = max(self._renewed_ms[host], asked_ms)
             self._confirmed.add(host)
@@ -54,7 +56,7 @@ class SourceLeases:
             self._renewed_ms[host] = asked_ms
 
     def list_silent(self, now_ms: int, limit_ms: int) -> tuple[str, ...]:
-        """List the targets that have not renewed their leases for so long, or have never answered."""
+        """List the targets that have not renewed their leases for `limit_ms`, or have never answered."""
         since_ms = self._added_ms | {host: ms for host, ms in self._renewed_ms.items() if host in self._confirmed}
         return tuple([host for host, ms in since_ms.items() if now_ms - ms >= limit_ms])
 
@@ -81,7 +83,8 @@ class TargetPromise:
         self._promised_ms = self._alive_ms = now_ms
 
     def record_life(self, now_ms: int) -> None:
-        """The machine answers. Its replicas may run without a server that could stop them."""
+        """Record that the source's machine answers. Its replicas may be running, even without a server that could stop
+        them."""
         self._alive_ms = now_ms
 
     def silence_ms(self, now_ms: int) -> int:

@@ -44,7 +44,8 @@ class PoolOrder(msgspec.Struct, frozen=True, kw_only=True):
     services: tuple[str, ...] = ()
     entering: tuple[str, ...] = ()
     leaving: tuple[str, ...] = ()
-    """The source prepares for both, and moves them once `may_convert` is set."""
+    """The volumes that enter and leave the pool. The source prepares for both, and moves them once `may_convert` is
+    set."""
     may_convert: bool = False
     may_be_new: tuple[str, ...] = ()
     is_suspended: bool = False
@@ -59,12 +60,12 @@ class PoolStatus(msgspec.Struct, frozen=True, kw_only=True):
     stack: str
     revision: int = 0
     epoch: int = 0
-    """The last one for which the host has assumed its role."""
+    """The last epoch for which the host has assumed its role."""
     is_done: bool = False
     """The order has been carried out, including any preparation or conversion."""
     volumes: tuple[str, ...] = ()
     newest: SnapshotId | None = None
-    """A target gives it the last time at which it was current."""
+    """The newest snapshot. A target reports it with the last time at which it was still current."""
     age_ms: int = 0
     used_mib: int = 0
     received_mib: int = 0

@@ -36,7 +36,7 @@ def autoscale_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
 
 
 def load_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
-    """All errors in the usage of simulated replicas."""
+    """Yield all errors in the usage of simulated replicas."""
     how = spec.simulate
     for field, metrics in (("usage", how.usage), ("demand", how.demand)):
         if len(metrics) > MOST_METRICS:

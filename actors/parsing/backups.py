@@ -22,7 +22,8 @@ VARIABLES = (
     *("ST_AUTH", "ST_USER", "ST_KEY", "OS_AUTH_URL", "OS_REGION_NAME", "OS_USERNAME", "OS_PASSWORD"),
     *("OS_TENANT_NAME", "OS_PROJECT_NAME", "OS_USER_DOMAIN_NAME", "OS_PROJECT_DOMAIN_NAME"),
 )
-"""Credentials. Others could have restic run programs or read files of the machine."""
+"""The variables that users may set, which are all credentials. Others could make restic run programs or read the
+machine's files."""
 
 
 def with_stated_pause(backup: object) -> object:
@@ -33,7 +34,7 @@ def with_stated_pause(backup: object) -> object:
 
 
 def backup_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
-    """What is wrong with the backups of a service."""
+    """Yield the errors in the backups of a service."""
     named = {mount.source for mount in staying_mounts(spec.volumes)}
     known: set[str] = set()
     for i, backup in enumerate(spec.backups):
@@ -53,7 +54,7 @@ def backup_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
 
 
 def repository_faults(backup: VolumeBackup, path: str) -> Iterator[InvalidCall]:
-    """What is wrong with the address and the credentials of a repository."""
+    """Yield the errors in the address and the credentials of a repository."""
     scheme, colon, place = backup.to.partition(":")
     is_folder = backup.to.startswith("/") and len(backup.to) > 1 and not colon
     is_elsewhere = scheme in SCHEMES and place and (scheme != "sftp" or _SFTP.fullmatch(place))

@@ -12,11 +12,11 @@ from .errors import InvalidCall
 from .wrong_types import element
 
 LARGEST_SHOWN = 10**18
-"""Integers in a body can have hundreds of digits."""
+"""The largest integer that an error quotes. Integers in a body can have hundreds of digits."""
 
 
 def bound_faults(value: object, wanted: Any, path: str = "$") -> Iterator[InvalidCall]:
-    """All numbers in a value of this type that are out of bounds."""
+    """Yield an error for each number in a value of this type that is out of bounds."""
     match value:
         case msgspec.Struct():
             for field in _bounded_fields(type(value)):
@@ -38,7 +38,7 @@ def bound_faults(value: object, wanted: Any, path: str = "$") -> Iterator[Invali
 
 @cache
 def _bounded_fields(struct: type[msgspec.Struct]) -> tuple[msgspec.structs.FieldInfo, ...]:
-    """The fields that are or contain numbers with bounds."""
+    """List the fields that are or contain numbers with bounds."""
     return tuple([field for field in msgspec.structs.fields(struct) if any(_bounds_in(field.type))])
 
 

@@ -44,7 +44,7 @@ class ServiceCall(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
 
 
 def service_requests(body: object) -> tuple[ServiceRequest, ...]:
-    """The services in the decoded JSON body of a call, in order. Raises InvalidCall."""
+    """Read the services from the decoded JSON body of a call, in order. Raises InvalidCall."""
     if not isinstance(body, Mapping):
         raise InvalidCall("$", f"expected an object, got {_kind(body)}", f"send for example {EXAMPLE}")
     refuse_unknown(body, ServiceCall.__struct_fields__, "$")
@@ -74,7 +74,7 @@ def list_derived_names(body: Mapping[str, Any], requests: tuple[ServiceRequest, 
 
 
 def _containers(body: Mapping[str, Any]) -> list[tuple[str, Mapping[str, Any]]]:
-    """(path, container) for each container in the body, at least one."""
+    """Return the path and the content of each container in the body. There is at least one."""
     if "container" in body and "containers" in body:
         raise InvalidCall("$", "both container and containers are given", "use one of the two")
     if "container" in body:
@@ -130,7 +130,8 @@ def _cluster(value: object, path: str) -> NestedCluster:
 
 
 def _name(container: Mapping[str, Any], path: str) -> str:
-    """`name`, otherwise `id-N` from `id` or `uniq_id`, otherwise derived from `description` or `label`."""
+    """Return a container's `name`. Without one, use `id-N` from `id` or `uniq_id`, or derive a name from `description`
+    or `label`."""
     for field in ("name", "id", "uniq_id", "description", "label"):
         if field in container:
             _check_naming_field(container[field], f"{path}.{field}", number_allowed=field in ("id", "uniq_id"))
@@ -180,7 +181,7 @@ def _whole(value: object, path: str, *, least: int) -> int:
 
 
 def _kind(value: object) -> str:
-    """The type of a JSON value in simple terms."""
+    """Name the type of a JSON value in simple terms."""
     match value:
         case None:
             return "null"

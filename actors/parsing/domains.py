@@ -26,8 +26,8 @@ _URL = re.compile(r"https?://[A-Za-z0-9.:\[\]-]{1,260}(/[!-~]{0,2000})?|/[!-~]{0
 
 
 def spelled_out(domain: object) -> object:
-    """`shop.example.com/api:8080` as an object: what browsers ask for, and the port in the replicas. The name in an
-    object can have this form, too, and its lists can be single texts."""
+    """Expand a short form such as `shop.example.com/api:8080` to an object: what browsers ask for, and the port in the
+    replicas. The name in an object can have this form, too, and its lists can be single texts."""
     if isinstance(domain, str):
         return _parts(domain)
     if not isinstance(domain, Mapping):
@@ -73,7 +73,7 @@ def domain_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
             yield InvalidCall(path, f"{domain.name}{domain.path} is listed twice", "list it once")
         yield from _setting_faults(domain, path)
     # Domains share equal lists of hashes, but a password has another hash for each domain.
-    lists = {(one.password, one.name if any(map(is_plain, one.password)) else "") for one in spec.domains}
+    lists = {(domain.password, domain.name if any(map(is_plain, domain.password)) else "") for domain in spec.domains}
     if (users := sum(len(logins) for logins, _ in lists)) > MOST_USERS:
         yield InvalidCall("$.domains", f"{users} users", f"use at most {MOST_USERS} in all domains of a service")
     yield from _ways_around(with_ports(spec))
@@ -83,13 +83,14 @@ def domain_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
 
 
 def _setting_faults(domain: Domain, path: str) -> Iterator[InvalidCall]:
-    for fault in () if domain.password == (HIDDEN,) else filter(None, map(fault_of, domain.password)):
-        yield InvalidCall(f"{path}.password", *fault)
+    if domain.password != (HIDDEN,):
+        for fault in filter(None, map(fault_of, domain.password)):
+            yield InvalidCall(f"{path}.password", *fault)
     if len({login.partition(":")[0] for login in domain.password}) < len(domain.password):
         yield InvalidCall(f"{path}.password", "a user is listed twice", "list each user once")
     if len(domain.allow) > MOST_NETWORKS:
         yield InvalidCall(f"{path}.allow", f"{len(domain.allow)} addresses", f"use at most {MOST_NETWORKS} networks")
-    for network in [one for one in domain.allow if not network_of(one)]:
+    for network in [allowed for allowed in domain.allow if not network_of(allowed)]:
         hint = "write for example 192.0.2.7 or 10.0.0.0/8, or omit allow to allow everyone"
         yield InvalidCall(f"{path}.allow", f"{network[:100]!r} is not an IP address or network", hint)
     if domain.redirect and not is_redirect(domain.redirect):
@@ -105,7 +106,7 @@ def _setting_faults(domain: Domain, path: str) -> Iterator[InvalidCall]:
 
 
 def network_of(text: str) -> str:
-    """An address or a network in its usual notation. Empty if it is neither."""
+    """Return an address or a network in its usual notation, or an empty string if the text is neither."""
     try:
         network = ip_network(text, strict=False)
     except ValueError:
@@ -119,8 +120,8 @@ def is_redirect(target: str) -> bool:
 
 
 def _ways_around(spec: ServiceSpec) -> Iterator[InvalidCall]:
-    """Other machines must not reach the port behind a guard directly."""
-    for domain in [one for one in spec.domains if one.is_guarded and not one.redirect]:
+    """Yield an error for each way in which other machines could reach the port behind a guard directly."""
+    for domain in [candidate for candidate in spec.domains if candidate.is_guarded and not candidate.redirect]:
         around, behind = f"a way around the guard of {domain.name}{domain.path}", port_of(spec, domain)
         assert behind is not None
         if spec.network_mode == "host":
@@ -149,13 +150,13 @@ def _open_twins(spec: ServiceSpec) -> Iterator[InvalidCall]:
 
 
 def with_guards(spec: ServiceSpec) -> ServiceSpec:
-    """With hashes in place of passwords, and addresses in their usual notation."""
+    """Return the spec with hashes in place of passwords, and addresses in their usual notation."""
     domains = [
         msgspec.structs.replace(
-            one,
-            password=tuple([hashed(login, one.name) for login in one.password]),
-            allow=tuple(map(network_of, one.allow)),
+            domain,
+            password=tuple([hashed(login, domain.name) for login in domain.password]),
+            allow=tuple(map(network_of, domain.allow)),
         )
-        for one in spec.domains
+        for domain in spec.domains
     ]
     return msgspec.structs.replace(spec, domains=tuple(domains))

@@ -22,7 +22,7 @@ class InvalidCall(InvalidRequest):
 
 @contextmanager
 def within(place: str) -> Iterator[None]:
-    """Within this block, a part of a body is parsed. Errors get their path in the whole body."""
+    """Parse a part of a body within this block. Errors then get their path in the whole body."""
     try:
         yield
     except InvalidCall as error:
@@ -30,7 +30,8 @@ def within(place: str) -> Iterator[None]:
 
 
 def unknown(kind: str, word: object, known: Iterable[str], path: str, also: Iterable[str] = ()) -> InvalidCall:
-    """A `kind` of word (field, key, setting) that is not known there. `also`: known too, but not worth listing."""
+    """Return the error for an unknown word of this `kind`: a field, key or setting. The words in `also` are known, too,
+    but not worth listing."""
     name, words = str(word)[:100], tuple(known)
     where = "" if path == "$" else " here"
     hint = did_you_mean(name, (*words, *also), f"the {kind}s{where} are {', '.join(words)}" if words else "omit it")
@@ -38,7 +39,7 @@ def unknown(kind: str, word: object, known: Iterable[str], path: str, also: Iter
 
 
 def did_you_mean(word: object, known: Iterable[str], otherwise: str, *, prefix: str = "") -> str:
-    """A hint with the known word that is most similar, or another hint if none is similar."""
+    """Suggest the known word that is most similar, or return the hint `otherwise` if none is similar."""
     words = tuple(known)
     abbreviations = [short for short in words if len(short) >= MIN_ABBREVIATION and str(word).startswith(short)]
     near = nearest_word(str(word), words) or max(abbreviations, key=len, default="")
@@ -46,7 +47,7 @@ def did_you_mean(word: object, known: Iterable[str], otherwise: str, *, prefix: 
 
 
 def refuse_unknown(given: Iterable[str], known: tuple[str, ...], path: str) -> None:
-    """Raises InvalidCall for a field that is not known there."""
+    """Raise InvalidCall if one of the given fields is not known."""
     for field in given:
         if field not in known:
             raise unknown("field", field, known, path)

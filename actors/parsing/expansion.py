@@ -18,24 +18,25 @@ _PER_VALUE = 8
 
 
 class SizeLimit:
-    """Adds up the sizes of values, and stops as soon as they exceed LARGEST_SPECS. `what` they are is for the error."""
+    """Adds up the sizes of values, and stops as soon as they exceed LARGEST_SPECS. `what` names the values in the
+    error."""
 
     def __init__(self, what: str = "the services of this stack") -> None:
         self._what = what
         self._left = LARGEST_SPECS
 
     def add(self, value: object, path: str) -> None:
-        """A part that occurs several times counts each time. Raises InvalidCall."""
+        """Add the size of a value. A part that occurs several times counts each time. Raises InvalidCall."""
         waiting = [value]
         while waiting:
-            one = waiting.pop()
+            part = waiting.pop()
             self._left -= _PER_VALUE
-            if isinstance(one, str):
-                self._left -= len(one) if one.isascii() else len(one.encode(errors="replace"))
-            elif isinstance(one, list | tuple):
-                waiting += one
-            elif isinstance(one, Mapping):
-                waiting += (*one, *one.values())
+            if isinstance(part, str):
+                self._left -= len(part) if part.isascii() else len(part.encode(errors="replace"))
+            elif isinstance(part, list | tuple):
+                waiting += part
+            elif isinstance(part, Mapping):
+                waiting += (*part, *part.values())
             if self._left < 0:
                 hint = "each use of a config or secret counts; put large files into an image or a volume"
                 raise InvalidCall(path, f"the size of {self._what} would exceed {LARGEST_SPECS >> 20} MiB", hint)

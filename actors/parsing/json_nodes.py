@@ -19,7 +19,7 @@ _Token = tuple[str, yaml.Mark, yaml.Mark]
 
 
 def json_node(text: str) -> yaml.Node | None:
-    """None unless the text is an object in JSON. Raises RecursionError."""
+    """Parse a JSON object into YAML nodes, or return None for any other text. Raises RecursionError."""
     if not text.lstrip().startswith("{"):
         return None
     try:
@@ -31,7 +31,8 @@ def json_node(text: str) -> yaml.Node | None:
 
 
 def _tokens(text: str) -> Iterator[_Token]:
-    """Each with its beginning and its end. The text is valid, so commas and colons add nothing."""
+    """Yield the tokens of a text, each with its start and end. Commas and colons are skipped, because the text is known
+    to be valid."""
     line = line_start = 0
     for found in _TOKEN.finditer(text):
         if found[0] == "\n":

@@ -13,7 +13,7 @@ _CLUSTER_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
 
 
 def service_name(name: str, path: str) -> str:
-    """The name, if it is valid for a service. Raises InvalidCall."""
+    """Return a name if it is valid for a service. Raises InvalidCall."""
     if len(name) > MAX_NAME:
         raise InvalidCall(path, f"the name has {len(name)} characters", f"use at most {MAX_NAME}")
     if not _NAME.fullmatch(name) or name in (".", ".."):
@@ -22,7 +22,7 @@ def service_name(name: str, path: str) -> str:
 
 
 def check_cluster(name: str, replicas: int, cluster: NestedCluster, slots: int, path: str, reserved_at: str) -> None:
-    """Whether a service with this name can be such a cluster. Raises InvalidCall."""
+    """Check that a service with this name can be such a cluster. Raises InvalidCall."""
     if name and not _CLUSTER_NAME.fullmatch(name):
         raise InvalidCall(
             path, f"{name[:100]!r} cannot be the last part of a cluster's id", "use up to 63 letters, digits, - and _"

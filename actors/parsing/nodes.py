@@ -48,7 +48,7 @@ class NodeBody(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
 
 def read_node(name: str, body: object) -> UpdateNode:
-    """The command for a decoded JSON body. Raises InvalidCall."""
+    """Convert a decoded JSON body to the command that updates a node. Raises InvalidCall."""
     below = (*Drain.__struct_fields__, *NodePlatform.__struct_fields__)
     wanted = converted(body, NodeBody, EXAMPLE, below)
     if wanted.drain is not None and wanted.availability != "drain":
@@ -74,7 +74,7 @@ def read_node(name: str, body: object) -> UpdateNode:
 
 
 def check_words(resources: Mapping[str, int], labels: Mapping[str, str]) -> None:
-    """Raises InvalidCall for resources that no service could request, and for more GPUs than can be allocated."""
+    """Raise InvalidCall for resources that no service could request, and for more GPUs than can be allocated."""
     for resource, units in resources.items():
         path = f"$.resources.{resource[:100]}"
         if resource not in KNOWN_RESOURCES:

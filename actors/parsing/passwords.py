@@ -8,7 +8,7 @@ from hashlib import sha256, sha512
 from ..state.specs.credentials import HIDDEN
 
 MOST_USERS = 50
-"""For one service. HAProxy computes each hash when it starts."""
+"""The limit for one service, because HAProxy computes each hash when it starts."""
 _LONGEST = 200
 _USER = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@+-]{0,63}")
 _LIKE_A_HASH = re.compile(r"\$[a-z0-9-]{1,20}\$|\{S?SHA\}")
@@ -18,13 +18,14 @@ _HASH = re.compile(
     rf"|\$apr1\${_DIGIT}{{1,8}}\${_DIGIT}{{22}}"
     rf"|\$[56]\$(rounds=[1-9][0-9]{{3,4}}\$)?{_DIGIT}{{1,16}}\$({_DIGIT}{{43}}|{_DIGIT}{{86}})"
 )
-"""With limited costs, because a thread of HAProxy serves nobody else while it computes one."""
+"""Matches the accepted hashes. Their costs are limited, because a thread of HAProxy serves nobody else while it
+computes one."""
 _DIGITS = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _ROUNDS = 5_000
 
 
 def fault_of(login: str) -> tuple[str, str] | None:
-    """What is wrong with a login, and what to do. Neither repeats any of it."""
+    """Return what is wrong with a login, and what to do. Neither text quotes any part of the login."""
     user, _, secret = login.partition(":")
     if not secret:
         return "a user or a password is missing", "write USER:PASSWORD, or a line from htpasswd"
@@ -41,13 +42,14 @@ def fault_of(login: str) -> tuple[str, str] | None:
 
 
 def is_plain(login: str) -> bool:
-    """Whether it contains the password itself."""
+    """Check whether a login contains the password itself, rather than its hash."""
     secret = login.partition(":")[2]
     return secret not in ("", HIDDEN) and not _LIKE_A_HASH.match(secret)
 
 
 def hashed(login: str, domain: str) -> str:
-    """The salt follows from the domain and the user, so that deploying a file again changes nothing."""
+    """Replace the password in a login by its hash. The salt follows from the domain and the user, so that deploying a
+    file again changes nothing."""
     if not is_plain(login):
         return login
     user, _, password = login.partition(":")
@@ -56,7 +58,8 @@ def hashed(login: str, domain: str) -> str:
 
 
 def _sha512_crypt(password: bytes, salt: bytes) -> str:
-    """As crypt(3) computes it, which Python 3.13 no longer offers: "Unix crypt using SHA-256 and SHA-512"."""
+    """Hash a password as crypt(3) does, which Python 3.13 no longer offers. See "Unix crypt using SHA-256 and
+    SHA-512"."""
     size = len(password)
     other = sha512(password + salt + password).digest()
     by_bits = b"".join([other if size >> bit & 1 else password for bit in range(size.bit_length())])

@@ -97,7 +97,7 @@ class PatchedService(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_plan_request(body: object, resolve: Resolve) -> PlanRequest | PatchedService | PlannedProject:
-    """The plan request for a decoded JSON body. Raises InvalidCall, and whatever `resolve` raises."""
+    """Read the plan request from a decoded JSON body. Raises InvalidCall, and whatever `resolve` raises."""
     given = _object(body, "$", PlannedChange, EXAMPLE)
     if len(given) != 1:
         message = "the request contains no plan" if not given else f"{', '.join(given)} are given at once"
@@ -145,7 +145,7 @@ class PlannedProject(NamedTuple):
     version: int | None
 
     def read(self, **options: Any) -> StackSpec:
-        """Read them with the options of `read_stack`. Raises InvalidCall."""
+        """Read the files with the options of `read_stack`. Raises InvalidCall."""
         with within("$.stack.document"):
             return read_stack(self.name, *self.project, **options)
 

@@ -16,7 +16,8 @@ _SCHEME = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://\S+", re.ASCII)
 
 
 def read_receiver(name: str, url: str, *, is_heartbeat: bool = False) -> tuple[str, str]:
-    """The name, by default that of the web server or service, and the URL. Raises InvalidCall."""
+    """Validate a receiver, and return its name and URL. By default, it is named after its web server or service. Raises
+    InvalidCall."""
     url = url.strip()
     if len(url) > LONGEST:
         raise InvalidCall("$.url", f"the URL has more than {LONGEST} characters", "use a shorter one")
@@ -39,8 +40,8 @@ def read_receiver(name: str, url: str, *, is_heartbeat: bool = False) -> tuple[s
 
 
 def hidden_url(url: str) -> str:
-    """The URL without anything that could be secret: `https://example.com/<hidden>`. The part after the scheme is only
-    a host in URLs of web servers."""
+    """Return the URL without anything that could be secret: `https://example.com/<hidden>`. The part after the scheme
+    is only a host in URLs of web servers."""
     parts = _split(url)
     if parts is None or parts.scheme not in _WEB:
         return f"{url.partition('://')[0]}://{HIDDEN}"

@@ -14,7 +14,7 @@ _REGISTRY = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?(:[0-9]{1,5})?|\[[0
 
 
 def read_registry(registry: str) -> str:
-    """The host of a registry, also if it is given as a URL, as in Docker's configuration. Raises InvalidCall."""
+    """Return the host of a registry, even if it is given as a URL, as in Docker's configuration. Raises InvalidCall."""
     host = registry.strip().partition("://")[2] or registry.strip()
     host = host.partition("/")[0].lower()
     if host in _DOCKER_HUB:
@@ -26,7 +26,7 @@ def read_registry(registry: str) -> str:
 
 
 def read_login(registry: str, username: str, password: str) -> RegistryLogin:
-    """Raises InvalidCall."""
+    """Validate the login of a registry. Raises InvalidCall."""
     if not username or len(username) > 255 or ":" in username or not username.isprintable():
         raise InvalidCall("$.username", "this is not a username", "use 1 to 255 characters without a colon")
     if not password or len(password) > LONGEST:

@@ -16,5 +16,5 @@ class SettingsPatch(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
 
 
 def read_settings(body: object) -> SettingsPatch:
-    """The change in a decoded JSON body. Raises InvalidCall."""
+    """Read the change from a decoded JSON body. Raises InvalidCall."""
     return converted(body, SettingsPatch, '{"preemption": true}')

@@ -47,7 +47,7 @@ LONGEST_MODEL = 100
 
 
 def read_spec(body: object, *, name: str = "") -> ServiceSpec:
-    """The spec for a decoded JSON body. Raises InvalidCall."""
+    """Read the spec from a decoded JSON body. Raises InvalidCall."""
     if name:
         service_name(name, "$.name")
     spec = _in_usual_spelling(of_service(check_types(body), name))
@@ -66,22 +66,23 @@ def read_spec(body: object, *, name: str = "") -> ServiceSpec:
 
 
 def check_types(body: object) -> ServiceSpec:
-    """The spec with the fields of a body, without checking whether they are compatible. Raises InvalidCall."""
+    """Convert a body to a spec, without checking whether its fields are compatible. Raises InvalidCall."""
     if isinstance(body, Mapping) and isinstance(body.get("backups"), list | tuple):
         body = {**body, "backups": [with_stated_pause(backup) for backup in body["backups"]]}
     return converted(_with_meanings(body) if isinstance(body, Mapping) else body, ServiceSpec, EXAMPLE)
 
 
 def _in_usual_spelling(spec: ServiceSpec) -> ServiceSpec:
-    """The spec with Swarm's other spellings of node attributes replaced."""
+    """Replace Swarm's alternative spellings of node attributes by the usual ones."""
     place = spec.placement
-    rules, preferences = (tuple(map(constraints.respelled, one)) for one in (place.constraints, place.preferences))
+    rules = tuple(map(constraints.respelled, place.constraints))
+    preferences = tuple(map(constraints.respelled, place.preferences))
     place = msgspec.structs.replace(place, constraints=rules, preferences=preferences)
     return msgspec.structs.replace(spec, placement=place)
 
 
 def _with_meanings(body: Mapping[str, Any]) -> dict[str, Any]:
-    """The body with explicit values for omitted fields whose default value differs from that in older logs."""
+    """Add explicit values for the omitted fields whose default was different in older logs."""
     said = dict(body)
     ports, domains, restart = said.get("ports"), said.get("domains"), said.get("restart")
     if isinstance(domains, list | tuple):
@@ -96,7 +97,7 @@ def _with_meanings(body: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def merge(spec: ServiceSpec, patch: object) -> dict[str, Any]:
-    """The JSON body that results from applying a patch to a spec (RFC 7386: null removes a field, objects are
+    """Apply a patch to a spec, and return the resulting JSON body (RFC 7386: null removes a field, objects are
     merged)."""
     body = spec_view(spec, rules=0)  # What had to be hidden is hidden already.
     if not isinstance(patch, Mapping):
@@ -141,11 +142,11 @@ def _merged(value: Any, patch: Any, wanted: Any, path: str) -> Any:
 
 @cache
 def _types_in(wanted: Any) -> tuple[dict[str, Any], Any]:
-    """(the type of each field of an object, the type of any entry of a map)"""
+    """Return the type of each field if this type is an object, and the type of its entries if it is a map."""
     if get_origin(wanted) is dict:
         return {}, get_args(wanted)[1]
     possible = (wanted, *(get_args(wanted) if get_origin(wanted) is not tuple else ()))
-    struct = next((one for one in possible if isinstance(one, msgspec.StructMeta)), None)
+    struct = next((option for option in possible if isinstance(option, msgspec.StructMeta)), None)
     if struct is None:
         return {}, Any
     fields = msgspec.structs.fields(cast("type[msgspec.Struct]", struct))
@@ -301,7 +302,7 @@ _MEANS = {
 
 
 def _meant(name: str) -> str:
-    """The resource with a similar name. Empty if the name belongs to a custom resource."""
+    """Return the built-in resource with a similar name, or an empty string if the name belongs to a custom resource."""
     plain = name.strip().casefold().replace("-", "_")
     for known, others in _OTHER_WORDS.items():
         if plain == known or plain in others:
@@ -310,7 +311,7 @@ def _meant(name: str) -> str:
 
 
 def resource_faults(name: str, path: str) -> Iterator[InvalidCall]:
-    """The error in the name of a custom resource."""
+    """Yield the error in the name of a custom resource, if there is one."""
     known = _meant(name)
     if known and name != known:
         yield InvalidCall(path, f"unknown resource {name[:100]}", f"did you mean {_MEANS[known]}?")

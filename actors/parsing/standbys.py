@@ -40,7 +40,8 @@ def standby_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
 
 
 def _volume_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
-    """Anything else that the database writes would differ between its hosts."""
+    """Yield the errors in the volumes of a database with standbys. Anything that it wrote outside of its one volume
+    would differ between its hosts."""
     mounts = staying_mounts(spec.volumes)
     example = "such as data:/var/lib/postgresql/data"
     for mount in mounts:

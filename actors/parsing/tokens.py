@@ -39,7 +39,7 @@ class NewToken(NamedTuple):
 
 
 def read_token(body: object) -> NewToken:
-    """The request in a decoded JSON body. Raises InvalidCall."""
+    """Read the request from a decoded JSON body. Raises InvalidCall."""
     wanted = converted(body, TokenBody, '{"name": "viewer", "rights": ["read"]}')
     if not _NAME.fullmatch(wanted.name):
         hint = "use 1 to 63 letters, digits, - _ . and @, starting with a letter or digit"

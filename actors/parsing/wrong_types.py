@@ -24,7 +24,7 @@ JSON_WORDS: Mapping[Any, str] = {
     type(None): "null",
 }
 _TYPES = {"str": str, "int": int, "bool": bool, "float": float, "array": list, "object": dict, "null": type(None)}
-"""By their names in the errors of msgspec."""
+"""The types by the names that they have in the errors of msgspec."""
 _SOME_KEY = "[...]"
 _STEP = re.compile(r"\.([^.\[]+)|\[(\d+)\]|(\[\.\.\.\])", re.ASCII)
 
@@ -40,7 +40,7 @@ Struct = TypeVar("Struct", bound=msgspec.Struct)
 
 
 def converted(body: object, kind: type[Struct], example: str = "", also: Iterable[str] = ()) -> Struct:
-    """The struct for a decoded JSON body. Raises InvalidCall. also: fields at other places, for suggestions."""
+    """Convert a decoded JSON body to a struct. Raises InvalidCall. also: fields at other places, for suggestions."""
     advice = f"send for example {example}" if example else ""
     if not isinstance(body, Mapping):
         raise InvalidCall("$", "expected an object", advice)
@@ -110,14 +110,14 @@ def _list_choices(wanted: Any) -> Iterator[str]:
 
 
 def either(words: Sequence[str]) -> str:
-    """`a, b or c`"""
+    """Join words as in `a, b or c`."""
     if any(", " in word for word in words):
         return ", or ".join(words)
     return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} or {words[-1]}"
 
 
 def exact_path(root: Any, body: Any, path: str) -> str:
-    """The path with the key of the wrong value, for which msgspec only reports `$.env[...]`."""
+    """Add the key of the wrong value to a path for which msgspec only reports `$.env[...]`."""
     above, found, below = path.partition(_SOME_KEY)
     if not found:
         return path
@@ -134,7 +134,7 @@ def exact_path(root: Any, body: Any, path: str) -> str:
 
 
 def type_at(root: Any, path: str) -> Any:
-    """The type of the value at `$.ports[0].target` or `$.env[...]`. Any if it is not known."""
+    """Return the type of the value at `$.ports[0].target` or `$.env[...]`. Any if it is not known."""
     found: Any = root
     for field, *_ in _STEP.findall(path):
         found = _field(found, field) if field else element(found)
@@ -142,7 +142,7 @@ def type_at(root: Any, path: str) -> Any:
 
 
 def what_is_right(wanted: Any) -> str:
-    """What to write for a value of this type. Empty if this would not help."""
+    """Say what to write for a value of this type. Empty if this would not help."""
     if isinstance(wanted, msgspec.StructMeta):
         return f"write an object; its fields are {', '.join(wanted.__struct_encode_fields__)}"
     if get_origin(wanted) is dict:
@@ -166,7 +166,7 @@ def what_is_right(wanted: Any) -> str:
 
 
 def structs(wanted: Any) -> Iterator[Any]:
-    """The structs that a type can be or contain."""
+    """Yield the structs that a type can be or contain."""
     if isinstance(wanted, msgspec.StructMeta):
         yield wanted
     for argument in get_args(wanted):
@@ -182,7 +182,7 @@ def _field(wanted: Any, name: str) -> Any:
 
 
 def element(wanted: Any) -> Any:
-    """The type of the items of a list or map. Any if it is not known."""
+    """Return the type of the items of a list or map. Any if it is not known."""
     arguments = get_args(wanted)
     match get_origin(wanted):
         case of if of is dict:
@@ -201,4 +201,4 @@ def _example(wanted: Any) -> str:
         return f'"{get_args(wanted)[0]}"'
     if wanted in (int, float):
         return "3"
-    return next((_example(one) for one in get_args(wanted)), '"text"')
+    return next((_example(argument) for argument in get_args(wanted)), '"text"')

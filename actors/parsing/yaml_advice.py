@@ -23,8 +23,8 @@ _COMPLETE = re.compile(r"\s*(?:- +)?[\w.-]+:\s+[^\s|>&!#]")
 
 
 def advice(text: str, line: int, column: int, problem: str) -> tuple[int, str]:
-    """The line of the actual mistake, and what to do about it. The parser failed at this line and column, which are
-    counted from 1. An empty text if nothing is known about it."""
+    """Return the line of the actual mistake, and what to do about it. The parser failed at this line and column, which
+    are counted from 1. The advice is empty if the mistake is not recognized."""
     lines = text.splitlines()
     before = [number for number in range(1, min(line, len(lines) + 1)) if lines[number - 1].strip()][-1:]
     near = [*([line] if line <= len(lines) else []), *before]
@@ -48,13 +48,13 @@ def advice(text: str, line: int, column: int, problem: str) -> tuple[int, str]:
 
 
 def odd_space(value: str) -> str:
-    """What is wrong with a text that was meant to be a key and its value."""
+    """Say what is wrong with a text that was meant to be a key and its value."""
     found = _ODD_SPACE.match(value)
     return f"there is {INVISIBLE[found[2]]} after {found[1]} here; replace it with an ordinary one" if found else ""
 
 
 def _odd_line(line: str) -> str:
-    """What is wrong with a line, whatever stands around it."""
+    """Say what is wrong with a line, regardless of the lines around it."""
     if _FENCE.match(line):
         return f"{line.strip()[:20]} belongs to Markdown; remove this line"
     if _CONFLICT.match(line):
@@ -68,7 +68,7 @@ def _odd_line(line: str) -> str:
 
 
 def _colon(lines: list[str], near: list[int]) -> tuple[int, str]:
-    """There is a colon too many, or one is missing before it."""
+    """Give advice for an unexpected colon: either it is one too many, or a colon is missing before it."""
     for number in reversed(near):
         found = _WITHOUT_SPACE.match(lines[number - 1])
         if found:

@@ -88,7 +88,7 @@ class Scalar(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def _compose(text: str, limits: YamlLimits | None = None) -> yaml.Node | None:
-    """Raises YAMLError, BeyondLimit and RecursionError."""
+    """Parse a text into its nodes. Raises YAMLError, BeyondLimit or RecursionError."""
     if (node := json_node(text)) is not None:
         return node
     # With deep nesting, older versions of PyYAML recurse in C until the process crashes.
@@ -99,7 +99,7 @@ def _compose(text: str, limits: YamlLimits | None = None) -> yaml.Node | None:
 
 
 def scalars_of(text: str) -> list[Scalar]:
-    """The values of a valid text in their order, without keys and aliases."""
+    """List the values of a valid text in their order, without keys and aliases."""
     found: dict[int, Scalar] = {}
     seen: set[yaml.Node] = set()
 
@@ -125,7 +125,7 @@ def scalars_of(text: str) -> list[Scalar]:
 
 
 def dump(value: Any) -> str:
-    """The value as YAML, in which keys keep their order."""
+    """Write a value as YAML, keeping the order of its keys."""
     return str(yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=100))
 
 
@@ -170,7 +170,7 @@ class Document:
         self.mistakes.append(self._mistake(self.place(path, key=key), message))
 
     def place(self, path: Path, *, key: bool = False) -> tuple[int, int]:
-        """The line and column of a value (or its key), or of the closest value around it."""
+        """Return the line and column of a value (or its key), or of the closest value around it."""
         if key and path in self._keys:
             return self._keys[path]
         while path and path not in self._values:
@@ -178,7 +178,8 @@ class Document:
         return self._values.get(path, (1, 1))
 
     def find(self, path: str) -> Path:
-        """The part of a path such as `$.services.web.ports[0]` that exists in the value. Names may contain dots."""
+        """Return the part of a path such as `$.services.web.ports[0]` that exists in the value. Names may contain
+        dots."""
         return _existing(self.value, path.removeprefix("$"))
 
     def _mistake(self, place: tuple[int, int], message: str) -> Mistake:
@@ -237,7 +238,7 @@ class Document:
         return merged | found
 
     def _merged(self, value: Any, place: tuple[int, int]) -> dict[str, Any]:
-        """The content of `<<`, a mapping or a list of them. The first one with a key takes precedence."""
+        """Return the content of `<<`, a mapping or a list of them. The first one with a key takes precedence."""
         merged: dict[str, Any] = {}
         for source in value if isinstance(value, list) else [value]:
             if not isinstance(source, dict):
@@ -296,7 +297,7 @@ def _existing(value: Any, rest: str) -> Path:
 
 
 def _number(text: str) -> int | float | None:
-    """A leading 0 means octal, unless the number contains 8 or 9. None if it is not a finite number."""
+    """Parse a number. A leading 0 means octal, unless the number contains 8 or 9. None if it is not a finite number."""
     text = text.replace("_", "")
     try:
         return int(re.sub(r"^([-+]?)0(?=[0-7])", r"\g<1>0o", text), 0)

@@ -54,7 +54,8 @@ RUN_AGAIN_S = 10.0
 SIMULATED_JOB_S = 1.0
 """How long a node without an engine pretends to copy a volume."""
 INCARNATIONS_PER_START = 1 << 20
-"""The number of incarnations of an agent during one start of the program. Those of the next start follow."""
+"""How many incarnation numbers an agent has during one start of the program. The next start uses the following
+range."""
 
 RUNS_AT_ONCE = Simulated()
 """The default behaviour of a simulated replica: it runs as soon as it is started, until it is stopped."""
@@ -372,7 +373,7 @@ class Agent(Actor):
             self.context.after(REPEAT_S, _RepeatChange())
 
     def _pack_states(self) -> bytes:
-        """Encode the states of the assigned tasks, and of those that were stopped recently."""
+        """Encode the states of the assigned tasks, and of the tasks that were stopped recently."""
         ids = np.concatenate((self._running, *self._stopped_ids.values()))
         states = np.full(ids.size, int(TaskState.RUNNING), dtype=np.int64)
         states[self._running.size :] = int(TaskState.SHUTDOWN)

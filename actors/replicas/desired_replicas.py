@@ -25,11 +25,11 @@ class RuntimeOffer(msgspec.Struct, frozen=True, kw_only=True):
     cluster: str = "0"
     kinds: tuple[Kind, ...] = ()
     engine: str = ""
-    """The address of the node's own container engine; empty: that of its host."""
+    """The address of the node's own container engine. If empty, it uses its host's."""
     published_at: str = ""
     """Where this host publishes ports that specify no address. Empty: at all of its addresses."""
     own_ports: tuple[int, ...] = ()
-    """Those of the server itself."""
+    """The ports of the server itself."""
     https_port: int = 0
     """Where domains answer at `domains_at`. 0: nowhere."""
     domains_at: str = ""

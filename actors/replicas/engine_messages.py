@@ -17,7 +17,8 @@ from ..state.values.registry_logins import RegistryLogin
 
 
 def engine_actor(kind: Kind) -> str:
-    """The name of the actor that runs replicas of this kind. There is one in each process, or an EngineSwitch."""
+    """Return the name of the actor that runs replicas of this kind. There is one in each process, or an
+    EngineSwitch."""
     return f"engine/{kind}"
 
 
@@ -63,7 +64,7 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     do not exist.
 
     ended: why assigned replicas have ended. pins: (service, version, image) of versions whose image was not known.
-    with_volumes: (service, version) of all whose image declares volumes, with their paths, as far as this is known.
+    with_volumes: (service, version) of all versions whose image declares volumes, with their paths, as far as this is known.
     """
 
     kind: Kind
@@ -78,7 +79,7 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     listeners: tuple[Listener, ...] = ()
     """For both, see `Observe`."""
     images: tuple[ImageStatus, ...] = ()
-    """Those of versions that will run here soon."""
+    """The images of the versions that will run here soon."""
     lost: str = ""
     """Why the node's own engine does not respond, after so long that its replicas should be replaced."""
     outage: EngineOutage | None = None

@@ -15,7 +15,8 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
     replicas: tuple[ObservedReplica, ...]
     """Everything that the engine has, exactly as it was listed."""
     reassigned: list[ObservedReplica]
-    """The same, with each kept container as the replica of its next task, or hidden until that task arrives."""
+    """Like `replicas`, but each kept container appears as the replica of its next task, or is hidden until that task
+    arrives."""
     known: list[ObservedReplica]
     """The reassigned replicas of nodes whose assignments are known. Only these may be started, stopped or renamed."""
     compose_services: Mapping[str, int]

@@ -30,7 +30,7 @@ class NestedRuntime:
         return bool(self._nodes)
 
     def reach(self, assignments: Assignments) -> tuple[RunNestedNodes, ...]:
-        """The effects that are necessary to run exactly these."""
+        """Return the messages that are needed to run exactly the assigned nodes."""
         before = self._nodes
         self._node, self._nodes, self._tasks = assignments.node, {}, {}
         for run in assignments.runs:
@@ -46,7 +46,7 @@ class NestedRuntime:
         return self._wants([*self._nodes, *(key for key in before if key not in self._nodes)])
 
     def again(self) -> tuple[RunNestedNodes, ...]:
-        """All effects again, for recipients that have missed or forgotten them."""
+        """Return all messages again, for recipients that have missed or forgotten them."""
         return self._wants(list(self._nodes))
 
     def _wants(self, keys: list[_Key]) -> tuple[RunNestedNodes, ...]:
@@ -73,6 +73,6 @@ class NestedRuntime:
         return changed
 
     def states(self) -> dict[int, int]:
-        """By task: STARTING, RUNNING once the node has joined its cluster, and SHUTDOWN once the cluster has released
-        it."""
+        """Return the state of each task: STARTING, RUNNING once the node has joined its cluster, and SHUTDOWN once the
+        cluster has released it."""
         return {task: int(state) for task, state in self._states.items()}

@@ -21,10 +21,11 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     """What is known about the replica of an assigned task."""
 
     current: ObservedReplica | None = None
-    """According to the last list. None unless it has been started."""
+    """The replica according to the last list. None unless it has been started."""
     has_run: bool = False
     was_healthy: bool = False
-    """According to the log. After a restart of this program, it keeps serving until a check says otherwise."""
+    """Whether it was healthy according to the log. After a restart of this program, it keeps serving until a check says
+    otherwise."""
     passed_ns: int | None = None
     """When this program last saw its health check pass."""
     has_restarted: bool | None = None
@@ -87,7 +88,7 @@ class ReplicaTable:
         self.running: dict[str, ObservedReplica] = {}
         """The current replicas that are running according to the last list, by the engine's ID."""
         self.states: dict[Place, dict[int, TaskState]] = {}
-        """By task. A node is missing until the first list after its assignments."""
+        """The states of each node's tasks. A node is missing until the first list after its assignments."""
         self.member_ranks: dict[str, str] = {}
         """What the members of databases with standbys have reported, see `Routing.ranks`."""
         self.visits: tuple[tuple[str, str, int], ...] = ()
@@ -95,7 +96,8 @@ class ReplicaTable:
         self.away = ""
         """Why the engine does not respond. Empty while it does."""
         self.answers: dict[str, bool] = {}
-        """While it does not: whether its running replicas still do, by ID, as far as that can be told."""
+        """While the engine is silent: whether each of its running replicas still answers, by ID, as far as that can be
+        told."""
         self.is_lost = False
         """Whether it has been silent for so long that its replicas should be replaced."""
 
@@ -142,7 +144,8 @@ class ReplicaTable:
         return [replica for node in self.assignments.values() for replica in node.next if replica.is_spare]
 
     def newest_assignments(self) -> dict[str, RunReplicas]:
-        """Return those that know most about each cluster as a whole, if it has sent any."""
+        """Return the newest assignments of each cluster that has sent any. They know most about the cluster as a
+        whole."""
         newest_last = sorted(self.assignments.values(), key=lambda assigned: assigned.version)
         return {assigned.cluster: assigned for assigned in newest_last}
 

@@ -514,7 +514,7 @@ class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def lacks(self) -> tuple[str, ...]:
         """The paths below the volume whose files are in other volumes."""
-        return tuple([one.path for one in self.anonymous if one.is_below and one not in self.control.empty])
+        return tuple([volume.path for volume in self.anonymous if volume.is_below and volume not in self.control.empty])
 
 
 class Runtime(Protocol):

@@ -25,7 +25,7 @@ MAX_TEXT = 300
 
 
 class MemberOrder(msgspec.Struct, frozen=True, kw_only=True):
-    """An order with everything that the driver needs for it. `address` is that of the primary, if it is known.
+    """An order with everything that the driver needs for it. `address` is the primary's, if it is known.
     rebuilds: the member deletes its data instead, and then has a new disk ID. upgrade: the verb that a major
     upgrade gives it instead."""
 
@@ -39,8 +39,9 @@ class MemberOrder(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
-    """group: the ID of the one that the member belongs to, or empty. streams: a standby hears from its primary. copies:
-    it is making a full copy. lags: of a primary, (member, bytes) of the standbys that can confirm commits.
+    """What a driver reports. group: the ID of the group that the member belongs to, or empty. streams: a standby hears
+    from its primary. copies: it is making a full copy. lags: of a primary, (member, bytes) of the standbys that can
+    confirm commits.
 
     trouble: `foreign` if its volume has the data of another database, `copy` if copies keep failing, `limits` if it
     runs with higher limits than it was given.
@@ -74,7 +75,7 @@ class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def rank(self) -> str:
-        """Empty unless it serves clients. Later primaries have higher ones."""
+        """The member's rank, which is empty unless it serves clients. Later primaries have higher ranks."""
         return f"{self.group}:{self.said.epoch:012d}" if self.said.state == "serving" else ""
 
 
@@ -93,19 +94,20 @@ def _printable(text: str) -> str:
 
 
 def order_line(given: MemberOrder) -> bytes:
-    order, verb = given.order, "rebuild" if given.rebuilds else given.upgrade or given.order.verb
+    order = given.order
+    verb = "rebuild" if given.rebuilds else given.upgrade or order.verb
     line = ",".join([f"{epoch}:{start}" for epoch, start in order.line])
     words = given.group, order.disk, given.member + 1, order.epoch, verb, given.address or "-", line or "-"
     return f"{' '.join(map(str, words))} {given.password}\n".encode()
 
 
 def read_report(text: bytes) -> DriverReport | None:
-    """None if the line is not a report. Words that this version does not know are ignored."""
+    """Parse a line, or return None if it is not a report. Words that this version does not know are ignored."""
     try:
         group, disk, epoch, word, offset, line, *more = text.decode().split()
-        [state] = [one for one in get_args(State) if one == word]
+        [state] = [known_state for known_state in get_args(State) if known_state == word]
         at = Position(_pairs(line), _number(offset)) if state == "sealed" else None
-        words = {name: value for name, _, value in [one.partition("=") for one in more]}
+        words = {name: value for name, _, value in [setting.partition("=") for setting in more]}
         lags = _pairs(words["lags"]) if words.get("lags") else ()
         return DriverReport(
             group="" if group == "-" else group,
@@ -128,11 +130,11 @@ def read_report(text: bytes) -> DriverReport | None:
 
 
 def _pairs(text: str) -> Line:
-    return tuple([(_number(one), _number(other)) for one, other in [pair.split(":") for pair in text.split(",")]])
+    return tuple([(_number(first), _number(other)) for first, other in [pair.split(":") for pair in text.split(",")]])
 
 
 def _number(text: str) -> int:
-    """One that the log can store. A container can write anything."""
+    """Parse a number, and check that the log can store it, because a container can write anything."""
     if not 0 <= (number := int(text)) < 1 << 62:
         raise ValueError(text)
     return number

@@ -46,8 +46,8 @@ def order(group: Group, member: int) -> Order:
 def decide(
     group: Group, reports: Mapping[int, MemberState], unwanted: Collection[int] = (), barred: Collection[int] = ()
 ) -> Decision | None:
-    """The leader's next entry. `unwanted` members are silent or should leave, and lose ties. `barred` ones are not
-    elected while another member still could be. A mistake in either is never unsafe."""
+    """Return the leader's next entry for the log. `unwanted` members are silent or should leave, and lose ties.
+    `barred` ones are not elected while another member still could be. A mistake in either is never unsafe."""
     for member, report in sorted(reports.items()):
         if report.disk != group.disks[member]:
             return Decision("register", group.epoch, member, report.disk, has_data=report.state != "empty")
@@ -67,7 +67,8 @@ def decide(
 
 
 def _has_ended(group: Group, primary: MemberState) -> bool:
-    """Whether it has restarted, and so cannot lead in this epoch again. A founder is empty until it has begun."""
+    """Check whether the primary has restarted, and so cannot lead in this epoch again. A founder is empty until it has
+    begun."""
     if primary.state == "empty":
         return group.line != FIRST
     return primary.position is not None and primary.position.line == group.line
@@ -91,10 +92,10 @@ def _election(
 
 
 def count_covered(at: Position, sealed: Collection[Position]) -> int:
-    """Count the sealed members that have no more than this."""
+    """Count the sealed members whose position is not beyond this one."""
     return len([other for other in sealed if other.rank() <= at.rank()])
 
 
 def needed(group: Group) -> int:
-    """How many sealed members a new primary has to cover, including itself."""
+    """Return how many sealed members a new primary has to cover, including itself."""
     return MEMBERS // 2 + 1 if group.founder is None else 1

@@ -8,8 +8,8 @@ from ..state.values.standbys import Database
 
 
 def leaving_members(state: ClusterState, database: Database) -> list[int]:
-    """Those on hosts that are being drained or no longer suitable, and the last one that an update has to replace.
-    A user's switchover comes first."""
+    """List the members that should not be the primary: members on hosts that are being drained or no longer suitable,
+    and the last member that an update has to replace. A user's switchover comes first."""
     if database.passed_over:
         return list(database.passed_over)
     nodes, record = state.node_table(), state.service(database.service)
@@ -23,7 +23,8 @@ def leaving_members(state: ClusterState, database: Database) -> list[int]:
 
 
 def next_to_move(state: ClusterState, database: Database) -> int | None:
-    """A standby whose host is no longer suitable, or is drained with its volumes, if another host has room for it."""
+    """Choose a standby whose host is no longer suitable, or is drained with its volumes, if another host has room for
+    it."""
     nodes, record = state.node_table(), state.service(database.service)
     assert record is not None
     unsuitable = ~nodes.suitable(record.spec)

@@ -26,15 +26,16 @@ _DOINGS = {
 
 
 def causes(members: Sequence[Member]) -> str:
-    """`node_1 and node_2 are down`, or `node_1 is down, and node_2 is copying the data`"""
+    """Say what these members are doing: `node_1 and node_2 are down`, or `node_1 is down, and node_2 is copying the
+    data`."""
     nodes: dict[str, list[str]] = {}
     others: dict[str, None] = {}
-    for one in members:
-        doing = _doing_of(one)
-        if one.node is not None and doing in _DOINGS:
-            nodes.setdefault(doing, []).append(one.node)
+    for member in members:
+        doing = _doing_of(member)
+        if member.node is not None and doing in _DOINGS:
+            nodes.setdefault(doing, []).append(member.node)
         else:
-            others[str(one.why or "a host is being chosen")] = None
+            others[str(member.why or "a host is being chosen")] = None
     together = [f"{' and '.join(sorted(names))} {_DOINGS[doing][len(names) > 1]}" for doing, names in nodes.items()]
     return ", and ".join([*together, *others])
 
@@ -53,8 +54,8 @@ def find_update_delay(database: Condition) -> UpdateWaitsForStandbys | None:
 
 
 def why_drain_waits(database: Condition, node: str, drained: Collection[str]) -> str:
-    """Why the machine of a member cannot be rebooted yet. Empty if it can, or if that would never change, because all
-    hosts of the database are among the `drained` nodes."""
+    """Say why the machine of a member cannot be rebooted yet. Empty if it can, or if that would never change, because
+    all hosts of the database are among the `drained` nodes."""
     name, primary = database.service, database.primary
     if database.is_confined_to(drained):
         return ""
@@ -68,7 +69,7 @@ def why_drain_waits(database: Condition, node: str, drained: Collection[str]) ->
 
 
 def after_drain(database: Condition, nodes: Collection[str]) -> str:
-    """Empty if no member is on these nodes."""
+    """Say what draining these nodes would mean for the database. Empty if no member is on them."""
     primary = database.primary
     if not database.on(nodes):
         return ""
@@ -83,7 +84,7 @@ def after_drain(database: Condition, nodes: Collection[str]) -> str:
 def after_loss(database: Condition, nodes: Collection[str]) -> str:
     primary = database.primary
     if not database.survives(nodes):
-        why = causes([one for one in database.missing_standbys if one.node not in nodes])
+        why = causes([member for member in database.missing_standbys if member.node not in nodes])
         return "it stops, because it needs two of its three hosts" + (f": {why}" if why else "")
     if primary is not None and primary.node in nodes:
         return "it continues: a standby becomes the primary within seconds, and clients reconnect"

@@ -20,7 +20,7 @@ class UpgradeWatch:
         self.old, self.new = watches[upgrade.service], watches[upgrade.successor]
         self._sharing = "export" if upgrade.refuses_clients else "share"
         self.reports = {member: report for member in range(MEMBERS) if (report := self.new.report(member, now_ms))}
-        """Those of the new members."""
+        """The reports of the new members."""
 
     def is_readable(self) -> bool:
         """Check that the old primary admits the new members, and nobody else if the phase requires that."""

@@ -27,8 +27,9 @@ STARTS_MS = 60_000
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True):
-    """node: None while it has no host. why: what keeps one that is unreachable or waiting from running. trouble, error,
-    cramped, strays: as its driver reports them. is_empty: it is known to have no data of this database."""
+    """A member of a database. node: None while it has no host. why: what keeps one that is unreachable or waiting from
+    running. trouble, error, cramped, strays: as its driver reports them. is_empty: it is known to have no data of this
+    database."""
 
     slot: int
     activity: Activity
@@ -45,9 +46,10 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Condition(msgspec.Struct, frozen=True, kw_only=True):
-    """is_served: clients can commit. is_complete: they still could after the failure of any host. founder: the only
-    member that can be elected yet. is_alone: it needs no standby to commit, while they copy it for the first time.
-    is_starting: it is too early to miss a primary. data_mount: where its data is, if not in its volume."""
+    """The condition of a database. is_served: clients can commit. is_complete: they still could after the failure of
+    any host. founder: the only member that can be elected yet. is_alone: it needs no standby to commit, while they copy
+    it for the first time. is_starting: it is too early to miss a primary. data_mount: where its data is, if not in its
+    volume."""
 
     service: str
     volume: str
@@ -62,20 +64,21 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def primary(self) -> Member | None:
-        """None unless it serves."""
-        return next((one for one in self.members if one.is_primary and self.is_served), None)
+        """The primary, or None unless it serves."""
+        return next((member for member in self.members if member.is_primary and self.is_served), None)
 
     @property
     def is_known(self) -> bool:
-        """False for a moment after the cluster has elected a leader."""
-        return all(one.activity != "unknown" for one in self.members)
+        """Whether the activity of all members is known. It is not for a moment after the cluster has elected a
+        leader."""
+        return all(member.activity != "unknown" for member in self.members)
 
     @property
     def missing_standbys(self) -> list[Member]:
-        return [one for one in self.members if not one.is_primary and one.activity != "streaming"]
+        return [member for member in self.members if not member.is_primary and member.activity != "streaming"]
 
     def on(self, nodes: Collection[str]) -> list[Member]:
-        return [one for one in self.members if one.node in nodes]
+        return [member for member in self.members if member.node in nodes]
 
     def is_confined_to(self, nodes: Collection[str]) -> bool:
         return len(self.on(nodes)) == MEMBERS
@@ -85,13 +88,13 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
         primary, lost = self.primary, self.on(nodes)
         if primary is None or (self.founder is not None and self.members[self.founder] in lost):
             return False
-        able = [one for one in self.members if one.activity in ("serving", "streaming") and one not in lost]
+        able = [member for member in self.members if member.activity in ("serving", "streaming") and member not in lost]
         return self.is_alone or len(able) > MEMBERS // 2 or not lost
 
 
 def condition_of(state: ClusterState, watch: Watch, now_ms: int, cluster_ms: int, silent: Collection[str]) -> Condition:
-    """`now_ms` is on the clock of the watch, and `cluster_ms` on the cluster clock. `silent` are the nodes that do not
-    respond, but are not down yet."""
+    """Assess a database. `now_ms` is on the clock of the watch, and `cluster_ms` on the cluster clock. `silent` are the
+    nodes that do not respond, but are not down yet."""
     database, group = watch.database, watch.database.group
     tasks, obstacles = state.desired_tasks(database.service), state.member_obstacles(database.service)
     by_member = {task.slot - 1: task for task in tasks}
@@ -103,7 +106,7 @@ def condition_of(state: ClusterState, watch: Watch, now_ms: int, cluster_ms: int
     # Raftyard may be stopped on the host of a primary, which then only its standbys hear.
     is_unheard = group.primary is not None and primary is None
     is_served = (serves and (group.epoch == 0 or bool(lags) or streams)) or (is_unheard and streams)
-    members = [replace(one, lag_bytes=lags.get(i)) for i, one in enumerate(members)]
+    members = [replace(described, lag_bytes=lags.get(i)) for i, described in enumerate(members)]
     is_recent = cluster_ms - tasks.last_change_ms(0) < STARTS_MS or bool(tasks.before(TaskState.STARTING))
     return Condition(
         service=database.service,
@@ -130,8 +133,14 @@ def _member(
 ) -> Member:
     table, database = state.node_table(), watch.database
     engine, record = database.engines[member], state.service(database.service)
-    there = [table.records[task.node]] if task is not None else [] if engine is None else table.with_engine(engine)
-    node = next((one for one in there if one.status == "ready"), there[0] if there else None)
+    if task is not None:
+        candidates = [table.records[task.node]]
+    elif engine is not None:
+        candidates = table.with_engine(engine)
+    else:
+        candidates = []
+    first = candidates[0] if candidates else None
+    node = next((candidate for candidate in candidates if candidate.status == "ready"), first)
     found = Member(
         slot=member + 1,
         activity="starting",

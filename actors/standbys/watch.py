@@ -18,15 +18,17 @@ from .election import MemberState, decide, order
 SILENT_MS = 2_000
 """A primary is replaced if its host has not answered for this long, and no standby hears from it either."""
 HANGS_MS = 20_000
-"""The same if its container runs, but its driver says nothing."""
+"""A primary is also replaced if its container runs, but its driver has said nothing for this long."""
 UNREACHED_MS = {"serving": 4_000, "leading": 15_000}
-"""The same if it runs in this state, and neither standby hears from it although both try."""
+"""A primary is also replaced if it is in this state, and neither standby has heard from it for this long although both
+try."""
 RECOVERS_MS = 4_000
-"""The same if its server has crashed, and has not recovered yet. One that recovers sooner needs no new copy."""
+"""A primary is also replaced if its server has crashed, and has not recovered within this time. If it recovers sooner,
+it needs no new copy."""
 FAILS_AGAIN_MS = 300_000
 """A primary that fails twice within this time is not elected again."""
 BARRED_MS = 20_000
-"""For how long an election waits for better candidates than those that it should not elect."""
+"""For how long an election waits for better candidates before it considers the barred members."""
 STOPS_MS = 20_000
 """For how long standbys keep receiving from a primary that is stopping."""
 HAND_OVER_AGAIN_MS = 30_000
@@ -35,8 +37,8 @@ HAND_OVER_AGAIN_MS = 30_000
 
 class MemberStatus(msgspec.Struct, frozen=True, kw_only=True):
     """What an engine knows about the member with this task. `report` is None if its container does not run, or has not
-    said anything yet. silent_ms: since its driver last did. address: that of its container. data_mount: the mount with
-    its data, if that is not its named volume."""
+    said anything yet. silent_ms: the time since its driver last said anything. address: its container's address.
+    data_mount: the mount with its data, if that is not its named volume."""
 
     service: str
     task: int
@@ -84,27 +86,29 @@ class Watch:
         self._heard[member] = _Heard(status, now_ms)
 
     def keep_only(self, tasks: Collection[int]) -> None:
-        """Forget what members have said that were replaced since."""
+        """Forget the reports of members that have since been replaced."""
         self._heard = {member: heard for member, heard in self._heard.items() if heard.status.task in tasks}
 
     # -- what is known
 
     def status(self, member: int, now_ms: int) -> MemberStatus | None:
-        """None if its host does not answer."""
+        """Return a member's status, or None if its host does not answer."""
         heard = self._heard.get(member)
         return heard.status if heard is not None and now_ms - heard.at_ms < SILENT_MS else None
 
     def report(self, member: int, now_ms: int, within_ms: int = HANGS_MS) -> DriverReport | None:
-        """What a member of this group has said last, if that can still be true."""
+        """Return the last report of a member of this group, if that can still be true."""
         status = self.status(member, now_ms)
         report = None if status is None or status.silent_ms >= within_ms else status.report
         return report if report is not None and report.group == self.database.id else None
 
     def streaming(self, now_ms: int) -> list[int]:
-        """The standbys that hear from the current primary."""
+        """List the standbys that hear from the current primary."""
         reports = {member: self.report(member, now_ms, 2 * SILENT_MS) for member in range(MEMBERS)}
         epoch = self.database.group.epoch
-        return [member for member, one in reports.items() if one and one.streams and one.said.epoch == epoch]
+        return [
+            member for member, report in reports.items() if report and report.streams and report.said.epoch == epoch
+        ]
 
     def is_complete(self, now_ms: int) -> bool:
         """Whether the primary serves, and both standbys can confirm its commits."""
@@ -125,8 +129,8 @@ class Watch:
     # -- what follows from it
 
     def decision(self, now_ms: int, leaving: Collection[int], *, is_backed_up: bool) -> Decision | None:
-        """The next entry for the log. `leaving` members should not be the primary. is_backed_up: a backup is reading
-        the volume, for which the primary may be paused."""
+        """Return the next entry for the log. `leaving` members should not be the primary. is_backed_up: a backup is
+        reading the volume, for which the primary may be paused."""
         group, primary = self.database.group, self.database.group.primary
         unwanted = [*leaving, *([] if self._avoided is None else [self._avoided])]
         if primary is not None:
@@ -163,7 +167,11 @@ class Watch:
         others = [self.report(member, now_ms, 2 * SILENT_MS) for member in range(MEMBERS) if member != primary]
         # A disk that hangs can also silence the driver, or Raftyard on that host.
         is_silent = self.report(primary, now_ms, 2 * SILENT_MS) is None and now_ms - self.since_ms >= SILENT_MS
-        if is_silent and not is_paused and all(one and one.starved and one.said.epoch == epoch for one in others):
+        if (
+            is_silent
+            and not is_paused
+            and all(other and other.starved and other.said.epoch == epoch for other in others)
+        ):
             return "its primary neither reports nor commits"
         if own is None or own.said.epoch != epoch:
             return ""
@@ -186,7 +194,7 @@ class Watch:
             self._unfit = primary
 
     def _barred(self, states: Mapping[int, MemberState], now_ms: int) -> list[int]:
-        """List those that the election should not choose, while there is hope for all others."""
+        """List the members that the election should not choose, as long as all others may still become candidates."""
         barred = list(self.database.passed_over) if self._unfit is None else [self._unfit]
         others = [states.get(member) for member in range(MEMBERS) if member not in barred]
         has_hope = all(other and other.state != "empty" for other in others) and now_ms - self._led_ms < BARRED_MS
@@ -213,7 +221,7 @@ class Watch:
         return self._heard[member].status.address if member in self._heard else ""
 
     def _states(self, now_ms: int) -> dict[int, MemberState]:
-        """Members of other groups count as empty."""
+        """Return the state that each member reports. Members of other groups count as empty."""
         states = {}
         for member in range(MEMBERS):
             status = self.status(member, now_ms)
@@ -230,11 +238,13 @@ class Watch:
         return has_waited and not self.streaming(now_ms)
 
     def _is_unreached(self, primary: int, now_ms: int, *, is_paused: bool) -> bool:
-        """Whether its host answers, while its container seems to be cut off from the others."""
+        """Check whether the primary's host answers, while its container seems to be cut off from the others."""
         reports = [self.report(member, now_ms, SILENT_MS) for member in range(MEMBERS)]
-        current = [one for one in reports if one and one.said.epoch == self.database.group.epoch]
+        current = [report for report in reports if report and report.said.epoch == self.database.group.epoch]
         trying = [
-            one for one in current if one.said.state == "following" and not (one.streams or one.copies or one.in_touch)
+            report
+            for report in current
+            if report.said.state == "following" and not (report.streams or report.copies or report.in_touch)
         ]
         own = reports[primary]
         patience_ms = UNREACHED_MS.get(own.said.state) if own in current and own is not None else None
@@ -249,7 +259,7 @@ class Watch:
         return primary in leaving and len(leaving) < MEMBERS and not has_just_tried and self.is_complete(now_ms)
 
     def orders(self, now_ms: int) -> dict[int, MemberOrder]:
-        """By member. One that is missing keeps its last order."""
+        """Return the order for each member. A member that is missing keeps its last order."""
         database, first = self.database, self._stops_first(now_ms)
         address = "" if database.group.primary is None else database.address
         return {
@@ -273,13 +283,16 @@ class Watch:
         return report is not None and report.commits and any(member in others for member, _ in report.lags)
 
     def _stops_first(self, now_ms: int) -> int | None:
-        """A former primary that still answers. If the standbys receive everything from it, it needs no new copy."""
+        """Find a former primary that still answers. If the standbys receive everything from it, it needs no new
+        copy."""
         group = self.database.group
         if group.primary is not None:
             return None
         if self._election[0] != group.epoch:
             self._election = group.epoch, now_ms
-        for member in range(MEMBERS) if now_ms - self._election[1] < STOPS_MS else ():
+        if now_ms - self._election[1] >= STOPS_MS:
+            return None
+        for member in range(MEMBERS):
             report = self.report(member, now_ms)
             if report and member != self._avoided and report.said.state in ("leading", "serving", "stopping"):
                 return member

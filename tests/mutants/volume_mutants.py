@@ -196,7 +196,7 @@ VOLUMES: dict[str, Mutant] = {
         BACKUP_STORIES,
     ),
     "removes the last backup of an earlier history": (
-        "_select_ids", "{one.history: one for one in backups}.values()", "backups[-1:]",
+        "_select_ids", "last_of_history.values()", "backups[-1:]",
         missing.test_a_user_can_start_empty_and_the_earlier_backup_stays,
         BACKUP_STORIES,
     ),

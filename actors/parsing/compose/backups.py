@@ -45,8 +45,9 @@ def read_backups(drafts: Mapping[str, Draft], shared: Shared, notes: Notes) -> N
 
 
 def _settings(shared: Shared) -> list[tuple[str, str, Mapping[str, Any]]]:
-    """(place in the document, `source` of the mounts, `x-raftyard`) of each volume and directory with backups."""
-    found = [one for one in shared.mount_settings if _has_backups(one[2])]
+    """List the volumes and directories with backups: for each, its place in the document, the `source` of its mounts,
+    and its `x-raftyard`."""
+    found = [settings for settings in shared.mount_settings if _has_backups(settings[2])]
     for name in shared.names("volumes"):
         ours = shared.definition("volumes", name).get("x-raftyard")
         if isinstance(ours, Mapping) and _has_backups(ours):
@@ -64,13 +65,14 @@ def _has_backups(ours: Mapping[str, Any]) -> bool:
 
 
 def _mounts(draft: Draft, source: str) -> bool:
-    """A directory only counts where the service can write to it, because others need not run on its host."""
+    """Check whether a service mounts this source. A directory only counts if the service can write to it, because
+    services that only read it need not run on its host."""
     mounts = [mount for mount in draft.get("volumes") or [] if mount.get("source") == source]
     return any(mount.get("type") != "bind" or not mount.get("read_only") for mount in mounts)
 
 
 def _user(given: Mapping[str, Any], users: list[str], path: str) -> str:
-    """The service in which commands run before the copy."""
+    """Choose the service in which commands run before the copy."""
     if given.get("service") is not None:
         service = text(given["service"], f"{path}.service")
         if service not in users:
@@ -107,7 +109,7 @@ def _backup(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, Any]
 
 
 def _restore_after_s(given: object, path: str, notes: Notes) -> float:
-    """`restore`, or `{restore_after: 10m}`"""
+    """Read `on_loss`, which is `restore` or `{restore_after: 10m}`, and return the delay."""
     if given == "restore":
         return RESTORE_AFTER_S
     if isinstance(given, Mapping):

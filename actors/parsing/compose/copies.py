@@ -43,12 +43,15 @@ def refuse_copies_in(part: object, path: str) -> None:
 
 
 def _check_places(document: Mapping[object, object]) -> None:
-    """Compose ignores extensions wherever they are, so a wrong indentation would silently leave the data uncopied."""
+    """Refuse `copies` in the wrong place. Compose ignores extensions wherever they are, so a wrong indentation would
+    silently leave the data uncopied."""
     if "copies" in document:
         raise InvalidCall("$.copies", "copies belongs to x-raftyard", _HOW)
     for section in ("services", "volumes", "networks", "secrets", "configs"):
         parts = document.get(section)
-        for name, part in parts.items() if isinstance(parts, Mapping) else ():
+        if not isinstance(parts, Mapping):
+            continue
+        for name, part in parts.items():
             refuse_copies_in(part, f"$.{section}.{name}")
             if isinstance(part, Mapping):
                 refuse_copies_in(part.get("deploy"), f"$.{section}.{name}.deploy")

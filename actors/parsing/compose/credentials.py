@@ -15,7 +15,7 @@ from .document import read_stack
 
 _COMMENT = re.compile(r"((?:^|\s)#[\s#-]*)(\S.*)")
 _VARIABLE = re.compile(r"\$(?:\w+|\{\w+(?::?\?[^}]*)?\})")
-"""Without a default value, it contains no credential."""
+"""Matches a variable without a default value, which therefore contains no credential."""
 _SIGNS = str.maketrans(dict.fromkeys("\"'[]{},", " "))
 
 
@@ -25,8 +25,8 @@ def without_credentials(
     specs: Mapping[str, ServiceSpec],
     variables: Mapping[str, str] | None = None,
 ) -> str:
-    """The text with `<hidden>` in place of credentials. Empty if it could not be sent back with these variables without
-    changing these specs of its services, by name."""
+    """Return the text with `<hidden>` in place of credentials. The result is empty unless it could be sent back, with
+    these variables, without changing the `specs` of its services."""
     parts, at, before = [], 0, ""
     for scalar in scalars_of(text):
         parts.append(_between(text[at : scalar.start]))
@@ -49,19 +49,22 @@ def without_credentials(
 
 
 def _between(text: str) -> str:
-    """What is between two values: keys and comments, which may be values that are not used at the moment."""
+    """Hide the credentials in the text between two values. Its comments may contain values that are not used at the
+    moment."""
     return _COMMENT.sub(lambda found: found[1] + _hidden_comment(found[2]), text)
 
 
 def _hidden_comment(text: str) -> str:
-    """A comment can also be a part of JSON, or a command as a list. Nothing is left of those with credentials."""
+    """Hide the credentials in a comment. A comment can also be a piece of JSON, or a command as a list; if such a
+    comment has credentials, all of it is hidden."""
     hidden = _hidden_line(text)
     words = hidden.translate(_SIGNS)
     return hidden if hidden_text(words) == words else HIDDEN
 
 
 def _hidden(scalar: Scalar, before: str) -> str:
-    """As in responses: by the name of the value, or in lists by that before `=`, or by the option before it."""
+    """Hide a value by the same rules as responses do: by its key or, in a list, by the name before `=` or the option
+    before it."""
     if _VARIABLE.fullmatch(scalar.value):
         return scalar.value
     if scalar.key:
@@ -72,7 +75,7 @@ def _hidden(scalar: Scalar, before: str) -> str:
 
 
 def _hidden_line(text: str) -> str:
-    """The text, or `NAME=<hidden>` if the name is that of a credential."""
+    """Hide the credentials in a line. It becomes `NAME=<hidden>` if the name suggests a credential."""
     found = re.match(r"([\w.-]+)(\s*[=:]\s*)(.+)", text, re.DOTALL)
     if found is None:
         return hidden_text(text)

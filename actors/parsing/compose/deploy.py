@@ -25,7 +25,7 @@ _AS_DOCKER = {"delay_s": 0.1, "max_delay_s": 60.0, "reset_s": 10.0}
 
 
 def read_deploy(service: dict[str, Any], draft: Draft, notes: Notes) -> None:
-    """Read all these keys of a service. Those under `deploy` take precedence."""
+    """Read all these keys of a service. The keys under `deploy` take precedence."""
     path = draft.path
     _limits(service, draft)
     if service.get("scale") is not None:
@@ -79,7 +79,7 @@ def _swap(value: object, draft: Draft, notes: Notes) -> None:
 
 
 def _pids(value: object, path: str) -> int:
-    """-1 means no limit."""
+    """Read a limit of processes, where -1 means no limit."""
     return 0 if value in (-1, "-1") else whole(value, path)
 
 
@@ -106,7 +106,7 @@ def _resources(given: object, path: str, draft: Draft, notes: Notes) -> None:
 
 
 def _gpus(given: object, path: str, notes: Notes) -> int:
-    """`[{"capabilities": ["gpu"], "count": 2}]`, or `all`."""
+    """Read the number of GPUs from `[{"capabilities": ["gpu"], "count": 2}]`, or from `all`."""
     if given == "all":
         given = [{"count": "all"}]
     count = 0
@@ -132,11 +132,11 @@ def _gpus(given: object, path: str, notes: Notes) -> int:
 
 
 def _generic(given: object, path: str, notes: Notes) -> dict[str, int]:
-    """`[{"discrete_resource_spec": {"kind": "ssd", "value": 2}}]`"""
+    """Read generic resources, such as `[{"discrete_resource_spec": {"kind": "ssd", "value": 2}}]`."""
     found: dict[str, int] = {}
-    for i, one in enumerate(items(given, path)):
+    for i, resource in enumerate(items(given, path)):
         at = f"{path}[{i}]"
-        spec = notes.keys(one, at, ("discrete_resource_spec",)).get("discrete_resource_spec")
+        spec = notes.keys(resource, at, ("discrete_resource_spec",)).get("discrete_resource_spec")
         at += ".discrete_resource_spec"
         wanted = notes.keys(spec, at, ("kind", "value"))
         found[text(wanted.get("kind"), f"{at}.kind")] = whole(wanted.get("value"), f"{at}.value")
@@ -155,8 +155,8 @@ def _placement(given: object, path: str, draft: Draft, notes: Notes) -> None:
                 draft.put("placement.constraints", where, rules)
             case "preferences":
                 spreads = [
-                    text(notes.keys(one, f"{at}[{i}]", ("spread",)).get("spread"), f"{at}[{i}].spread")
-                    for i, one in enumerate(items(value, at))
+                    text(notes.keys(preference, f"{at}[{i}]", ("spread",)).get("spread"), f"{at}[{i}].spread")
+                    for i, preference in enumerate(items(value, at))
                 ]
                 draft.put("placement.preferences", where, spreads)
             case _:
@@ -179,8 +179,8 @@ def _update(which: str, given: object, path: str, draft: Draft, notes: Notes) ->
 
 
 def _restart(restart: object, policy: object, draft: Draft, notes: Notes) -> None:
-    """`deploy.restart_policy`, otherwise `restart`. Without either, replicas that end by themselves are not restarted,
-    except those of servers (`restarts.py`)."""
+    """Read `deploy.restart_policy`, or otherwise `restart`. Without either, replicas that end by themselves are not
+    restarted, unless they are servers (`restarts.py`)."""
     if policy is None:
         fields = _short_restart(plain(restart, f"{draft.path}.restart"), f"{draft.path}.restart")
         where = "restart"
@@ -217,7 +217,7 @@ def _long_restart(policy: object, path: str, notes: Notes) -> dict[str, Any]:
 
 
 def _short_restart(restart: str, path: str) -> dict[str, Any]:
-    """`no`, `always`, `unless-stopped`, `on-failure`, `on-failure:3`."""
+    """Read `no`, `always`, `unless-stopped`, `on-failure` or `on-failure:3`."""
     condition, colon, attempts = restart.partition(":")
     match condition:
         case "on-failure":

@@ -1,7 +1,7 @@
 """Converts the Compose document of a stack to the specs of its services.
 
 The document is either the output of `docker compose config`, or was written for the REST API with Compose's short
-forms. Keys that correspond to a field of the spec take effect. Those that only tune a container are ignored and
+forms. Keys that correspond to a field of the spec take effect. Keys that only tune a container are ignored and
 listed. Keys without which the service would not work as intended are rejected, and so are unknown ones. `x-raftyard`
 in a service contains fields of a spec that Compose does not have.
 
@@ -79,9 +79,9 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     without_replicas: tuple[str, ...] = ()
     """The services for which the document does not specify the number of replicas."""
     without_marks: tuple[str, ...] = ()
-    """Those that keep their `force_update`, which marks a build. `up` always states the marks itself."""
+    """The services that keep their `force_update`, which marks a build. `up` always states the marks itself."""
     built: tuple[str, ...] = ()
-    """Those whose image is built, so that no registry has it."""
+    """The services whose image is built, so that no registry has it."""
     inactive: tuple[str, ...] = ()
     """Services that are left out because their profile is not enabled."""
     is_partial: bool = False
@@ -157,7 +157,7 @@ class _Reader:
     """Reads one document."""
 
     networking: NetworkingReader
-    """Once the drafts have been read."""
+    """Only available once the drafts have been read."""
 
     def __init__(self, stack: str, document: object) -> None:
         self.stack = stack
@@ -177,7 +177,7 @@ class _Reader:
             raise InvalidCall("$.services", f"{len(self._services)} services", hint)
 
     def drafts(self, leaves_labels: bool, destination: Destination | None) -> Iterator[tuple[str, Draft]]:
-        """The specs by the full names of the services, as far as the document specifies them."""
+        """Yield the full name and the draft of each service, with what the document specifies."""
         known = {}
         for name, given in self._services.items():
             path = f"$.services.{name}"
@@ -232,7 +232,7 @@ class _Reader:
         return {f"{self.stack}_{name}": keys or {} for name, keys in services.items()}
 
     def refuse_circles(self, services: Mapping[str, ServiceSpec]) -> None:
-        """Services that wait for each other would never start."""
+        """Raise InvalidCall if services wait for each other, because they would never start."""
         try:
             graphlib.TopologicalSorter({name: spec.depends_on for name, spec in services.items()}).prepare()
         except graphlib.CycleError as error:
@@ -316,7 +316,8 @@ def _limit(value: object, path: str) -> int:
 
 
 def _devices(given: object, draft: Draft, notes: Notes) -> None:
-    """`/dev/dri`, `/dev/a:/dev/b:rw` or the long form, always converted to the complete notation."""
+    """Read devices, given as `/dev/dri`, `/dev/a:/dev/b:rw` or in the long form, and convert them to the complete
+    notation."""
     devices = []
     for i, device in enumerate(items(given, f"{draft.path}.devices")):
         at = f"{draft.path}.devices[{i}]"
@@ -332,7 +333,7 @@ def _devices(given: object, draft: Draft, notes: Notes) -> None:
 
 
 def _platform(given: object, draft: Draft, notes: Notes) -> None:
-    """`linux/amd64`. Variants such as `linux/arm/v7` are not distinguished."""
+    """Read a platform such as `linux/amd64`. Variants such as `linux/arm/v7` are not distinguished."""
     platform = text(given, f"{draft.path}.platform")
     if not platform:
         return
@@ -351,7 +352,8 @@ def _pull_policy(given: object, draft: Draft, notes: Notes) -> None:
 
 
 def _environment(value: object, draft: Draft, notes: Notes) -> None:
-    """A variable without a value had none where the file was read, and is removed from those of the image."""
+    """Read `environment`. A variable without a value was not set where the file was read, so it is also removed from
+    the image's variables."""
     given = optional_pairs(value, f"{draft.path}.environment", "VARIABLE=value")
     env = {name: text for name, text in given.items() if text is not None}
     if env:
@@ -363,9 +365,9 @@ def _environment(value: object, draft: Draft, notes: Notes) -> None:
 def _hooks(key: str, given: object, draft: Draft, notes: Notes) -> None:
     """Read the commands of `post_start` or `pre_stop`."""
     commands = []
-    for i, one in enumerate(items(given, f"{draft.path}.{key}")):
+    for i, hook_keys in enumerate(items(given, f"{draft.path}.{key}")):
         at = f"{draft.path}.{key}[{i}]"
-        wanted = notes.keys(one, at, ("command", "user", "privileged", "working_dir", "environment"))
+        wanted = notes.keys(hook_keys, at, ("command", "user", "privileged", "working_dir", "environment"))
         words = command(wanted.get("command"), f"{at}.command") if wanted.get("command") else ()
         if not words:
             raise InvalidCall(f"{at}.command", "the command is missing", "write command: [sh, -c, ...]")
@@ -464,7 +466,7 @@ _IGNORED |= dict.fromkeys(("env_file", "extends", "label_file"), "only Docker Co
 
 
 def service_keys() -> dict[str, tuple[str, ...]]:
-    """The keys of a service by their status, for the reference page."""
+    """Return the keys of a service by their status, for the reference page."""
     by_compose = ("env_file", "extends", "label_file", "profiles")
     return {
         "supported": tuple([key for key in _KNOWN if key not in _REFUSED]),

@@ -1,4 +1,4 @@
-"""The domains of a stack, including those in the labels with which Compose files configure Traefik."""
+"""The domains of a stack, including the domains in the labels with which Compose files configure Traefik."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .notes import Draft, Notes
 
 _ONE_PORT = re.compile(r"([1-9]\d{0,4})", re.ASCII)
 MOST_PLAIN = 50
-"""Passwords in one file. Hashing each takes about 5 ms."""
+"""How many passwords in one file may be unhashed. Hashing each takes about 5 ms."""
 
 
 def has_traefik(services: Mapping[str, Any]) -> bool:
@@ -40,10 +40,10 @@ def read_labels(drafts: Mapping[str, Draft], notes: Notes, networking: Networkin
 
 
 def check_passwords(drafts: Mapping[str, Draft]) -> None:
-    """Raises InvalidCall if hashing those of all services would take too long."""
-    domains = [spelled_out(one) for draft in drafts.values() for one in _items(draft.get("domains"))]
-    logins = [login for one in domains if isinstance(one, Mapping) for login in _items(one.get("password"))]
-    if (plain := sum(isinstance(one, str) and is_plain(one) for one in logins)) > MOST_PLAIN:
+    """Raise InvalidCall if hashing the passwords of all services would take too long."""
+    domains = [spelled_out(domain) for draft in drafts.values() for domain in _items(draft.get("domains"))]
+    logins = [login for domain in domains if isinstance(domain, Mapping) for login in _items(domain.get("password"))]
+    if (plain := sum(isinstance(login, str) and is_plain(login) for login in logins)) > MOST_PLAIN:
         hint = f"write at most {MOST_PLAIN}, and the others as lines from `htpasswd -nB USER`"
         raise InvalidCall("$.services", f"{plain} passwords are not hashed", hint)
 
@@ -69,18 +69,18 @@ def use_exposed_port(exposed: object, draft: Draft) -> None:
     domains = draft.get("domains")
     if not isinstance(exposed, list) or not isinstance(domains, list) or _publishes_tcp(draft):
         return
-    named = dict.fromkeys([str(one).removesuffix("/tcp") for one in exposed if not str(one).endswith("/udp")])
+    named = dict.fromkeys([str(port).removesuffix("/tcp") for port in exposed if not str(port).endswith("/udp")])
     found = _ONE_PORT.fullmatch(next(iter(named))) if len(named) == 1 else None
     if found is None or int(found[1]) > 65_535:
         return
     draft.fields["domains"] = [
-        {**one, "target": int(found[1])} if isinstance(one, Mapping) and one.get("target", 0) == 0 else one
-        for one in map(spelled_out, domains)
+        {**domain, "target": int(found[1])} if isinstance(domain, Mapping) and domain.get("target", 0) == 0 else domain
+        for domain in map(spelled_out, domains)
     ]
 
 
 def _publishes_tcp(draft: Draft) -> bool:
-    """Domains then lead to the first of these ports."""
+    """Check whether a service publishes TCP ports. Its domains then lead to the first of them."""
     ports = draft.get("ports")
     given = [port for port in ports if isinstance(port, Mapping)] if isinstance(ports, list) else []
     return any((port.get("protocol", "tcp"), port.get("mode", "ingress")) == ("tcp", "ingress") for port in given)

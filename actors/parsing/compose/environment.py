@@ -21,7 +21,7 @@ def resolve_environments(document: dict[str, Any], variables: Mapping[str, str])
 
 
 def _as_go_writes(value: Any) -> Any:
-    """A number as Compose passes it to a container: 1.0 is `1`."""
+    """Write a number as Compose passes it to a container: 1.0 becomes `1`."""
     if not isinstance(value, float) or "e" not in f"{value:e}":
         return value
     mantissa, exponent = f"{value:e}".split("e")

@@ -1,4 +1,5 @@
-"""Finds extensions that were meant as `x-raftyard`. Compose ignores all keys with `x-`, so nothing else would."""
+"""Finds extensions that were meant as `x-raftyard`. Compose ignores all keys with `x-`, so nothing else would notice
+them."""
 
 from __future__ import annotations
 
@@ -10,7 +11,7 @@ from ..errors import InvalidCall
 
 OURS = "x-raftyard"
 MIN_SIMILARITY = 0.75
-"""Above that of `x-backyard` or `x-kraft`."""
+"""How similar a key has to be to `x-raftyard`. Neither `x-backyard` nor `x-kraft` reaches this."""
 _PLACES = "it belongs to a service, a volume, a mount or the top level; check its indentation"
 
 

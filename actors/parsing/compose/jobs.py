@@ -16,7 +16,8 @@ _ON_REQUEST = "move it to services, with scale: 0 instead of triggers, and start
 
 
 def leave_out_jobs(jobs: object, services: Mapping[str, Mapping[str, Any]], notes: Notes) -> None:
-    """Note each job with our equivalent. Raises InvalidCall if a service would start without a job that it needs."""
+    """Report each job as ignored, and name Raftyard's equivalent. Raises InvalidCall if a service would start without a
+    job that it needs."""
     if not isinstance(jobs, Mapping):
         raise InvalidCall("$.jobs", f"expected an object, got {kind_of(jobs)}", "write each job below its name")
     for name, job in jobs.items():

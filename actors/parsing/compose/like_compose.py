@@ -1,4 +1,4 @@
-"""Reads whether a document asks for containers and networks like those of Docker Compose, and what its client adds."""
+"""Reads whether a document asks for containers and networks like Docker Compose's, and what its client adds."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ MAX_LABEL_CHARACTERS = 4_096
 MAX_BUILDS = 1_000
 _ExactImage = Annotated[str, msgspec.Meta(pattern=r"^([\w.:/-]{1,255}@)?sha256:[0-9a-f]{1,64}\Z")]
 _LABELS = ("config-hash", "project.config_files", "project.working_dir", "version")
-"""Those that a client may set. The others say which project and service a container belongs to."""
+"""The labels that a client may set. The others say which project and service a container belongs to."""
 
 
 def read_likeness(document: Mapping[str, object], *, by_default: bool = False) -> bool | None:
@@ -53,7 +53,7 @@ def read_compose_labels(stack: str, document: Mapping[str, object]) -> dict[str,
 
 
 class Findings(msgspec.Struct, frozen=True, kw_only=True):
-    """Services have the names that they have in the file."""
+    """What the client has found out about a project. Services have the names that they have in the file."""
 
     proxies: frozenset[str] = frozenset()
     """The services whose `direct_ports` were chosen by `up`, and are not in the file."""
@@ -66,7 +66,7 @@ class Findings(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read_findings(document: Mapping[str, object]) -> Findings:
-    """Like any extension, a value that means nothing to us is ignored."""
+    """Read the client's findings. As with any extension, a value that we do not understand is ignored."""
     try:
         return msgspec.convert(document[FINDINGS], Findings) if FINDINGS in document else Findings()
     except msgspec.ValidationError:

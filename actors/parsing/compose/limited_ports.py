@@ -44,7 +44,8 @@ def limit_ports(draft: Draft, spec: ServiceSpec, notes: Notes) -> ServiceSpec:
 
 
 def _close_ports(draft: Draft, spec: ServiceSpec) -> None:
-    """Domains, health checks and Traefik still have to find the ports in the container."""
+    """Stop publishing a service's ports. Domains, health checks and Traefik still have to find them in the
+    container."""
     closed = list_own_ports(spec)
     first = next((_target_of(port) for port in closed if port.protocol == "tcp"), 0)
     draft.fields["ports"] = []

@@ -55,7 +55,8 @@ class Shared:
         """(place in the document, `source`, content) of each `x-raftyard` in a mount of a service."""
 
     def definition(self, kind: str, name: str) -> Mapping[str, Any]:
-        """The definition of one of them. Empty if it only has a name. Each use counts towards the size of the stack."""
+        """Return the definition of a volume, secret or config. Empty if it only has a name. Each use counts towards the
+        size of the stack."""
         defined = self._top.get(kind) or {}
         if not isinstance(defined, Mapping):
             raise InvalidCall(f"$.{kind}", f"expected an object, got {kind_of(defined)}", "write each name as a key")
@@ -70,12 +71,12 @@ class Shared:
         return tuple([str(name) for name in defined]) if isinstance(defined, Mapping) else ()
 
     def source(self, name: str) -> str:
-        """The `source` of mounts of this volume."""
+        """Return the `source` of mounts of this volume."""
         given = self.definition("volumes", name)
         return _directory_of(given, f"$.volumes.{name}") or self.exact_name("volumes", name, given) or name
 
     def exact_name(self, kind: str, name: str, given: Mapping[str, Any]) -> str:
-        """Its name outside of the stack, if it does not belong to the stack."""
+        """Return the name of a definition outside of the stack, if it does not belong to the stack."""
         external, stated = given.get("external"), text(given.get("name") or "", f"$.{kind}.{name}.name")
         if external and not is_off(external):
             inner = external.get("name") if isinstance(external, Mapping) else None
@@ -100,7 +101,7 @@ def read_mounts(service: dict[str, Any], draft: Draft, notes: Notes, shared: Sha
     for kind in ("secrets", "configs"):
         given = items(service.get(kind) or [], f"{draft.path}.{kind}")
         if given:
-            files = [_file(one, f"{draft.path}.{kind}[{i}]", kind, notes, shared) for i, one in enumerate(given)]
+            files = [_file(file, f"{draft.path}.{kind}[{i}]", kind, notes, shared) for i, file in enumerate(given)]
             draft.put(kind, kind, files)
 
 
@@ -141,7 +142,8 @@ def _mount(volume: object, path: str, notes: Notes, shared: Shared) -> Iterator[
 
 
 def _with_own_settings(mount: dict[str, Any], given: Any, path: str, notes: Notes, shared: Shared) -> dict[str, Any]:
-    """A directory has no definition at the top level, so `x-raftyard` can also be in the long form of a mount."""
+    """Apply the `x-raftyard` in the long form of a mount. It is allowed there because a directory has no definition at
+    the top level."""
     flags = _flags(given, path, notes)
     if given.get("x-raftyard"):
         shared.mount_settings.append((f"{path}.x-raftyard", mount["source"], given["x-raftyard"]))
@@ -149,7 +151,7 @@ def _with_own_settings(mount: dict[str, Any], given: Any, path: str, notes: Note
 
 
 def _flags(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, Any]:
-    """`anywhere`, `shared` and `owner` in the `x-raftyard` of a volume or mount."""
+    """Read `anywhere`, `shared` and `owner` in the `x-raftyard` of a volume or mount."""
     path = f"{path}.x-raftyard"
     ours = notes.keys(given.get("x-raftyard"), path, (*_OURS, "owner"), _OF_BACKUPS)
     flags: dict[str, Any] = {key: True for key in _OURS if key in ours and boolean(ours[key], f"{path}.{key}")}
@@ -160,7 +162,7 @@ def _flags(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, Any]:
 
 
 def _short_volume(volume: str, path: str, notes: Notes) -> dict[str, Any]:
-    """`data:/var/lib/data:ro`, `/srv/www:/www`, `/cache`"""
+    """Read the short form of a mount: `data:/var/lib/data:ro`, `/srv/www:/www` or `/cache`."""
     drive = volume[:2] if _WINDOWS_PATH.match(volume) else ""
     parts = volume[len(drive) :].split(":")
     if len(parts) > 3 or not all(parts):
@@ -182,14 +184,14 @@ def _short_volume(volume: str, path: str, notes: Notes) -> dict[str, Any]:
 
 
 def _short_bind(options: list[str]) -> dict[str, str]:
-    """The options `rslave` and `z` in the long form."""
+    """Convert options such as `rslave` and `z` to the long form."""
     return {
         "selinux" if option in ("z", "Z") else "propagation": option for option in options if option in BIND_OPTIONS
     }
 
 
 def _bind_options(given: object, path: str, notes: Notes) -> dict[str, str]:
-    """The propagation of mounts below the directory, and its SELinux label."""
+    """Read the propagation of mounts below the directory, and its SELinux label."""
     ignored = {"recursive": "mounts below the directory are included"}
     wanted = notes.keys(given, path, ("propagation", "selinux", "create_host_path"), ignored)
     if is_off(wanted.pop("create_host_path", None)):
@@ -212,7 +214,7 @@ def _host_path(source: str, path: str) -> str:
 
 
 def _directory_of(volume: Mapping[str, Any], path: str) -> str:
-    """The directory of the host that a named volume actually mounts. Empty if there is none."""
+    """Return the directory of the host that a named volume actually mounts. Empty if there is none."""
     options = pairs(volume.get("driver_opts") or {}, f"{path}.driver_opts", "type=nfs")
     if {"bind", "rbind"}.isdisjoint(options.get("o", "").split(",")):
         return ""
@@ -239,7 +241,7 @@ def _named_volume(name: str, shared: Shared, notes: Notes) -> dict[str, Any]:
 
 
 def _tmpfs(place: str, path: str) -> dict[str, Any]:
-    """`/run`, `/run:size=64m,mode=1777`"""
+    """Read the short form of a tmpfs: `/run` or `/run:size=64m,mode=1777`."""
     target, _, options = place.partition(":")
     mount: dict[str, Any] = {"type": "tmpfs", "target": _clean(target)}
     others = []
@@ -258,7 +260,7 @@ def _options_of_tmpfs(details: Mapping[str, Any], path: str) -> dict[str, str]:
 
 
 def _file(given: object, path: str, kind: str, notes: Notes, shared: Shared) -> dict[str, Any]:
-    """A secret or config of a service, with its content."""
+    """Read a secret or config of a service, with its content."""
     wanted = notes.keys({"source": given} if isinstance(given, str) else given, path, _FILE)
     name = text(wanted.get("source"), f"{path}.source")
     target = text(wanted.get("target") or name, f"{path}.target")
@@ -283,7 +285,7 @@ def _owner_and_mode(wanted: Mapping[str, Any], path: str) -> dict[str, int]:
 
 
 def _content(kind: str, name: str, path: str, given: Mapping[str, Any]) -> dict[str, Any]:
-    one = kind.removesuffix("s")
+    singular = kind.removesuffix("s")
     if kind == "secrets" and given.get("content") == HIDDEN:
         return {"is_redacted": True}
     if isinstance(given.get("content"), str):
@@ -295,12 +297,12 @@ def _content(kind: str, name: str, path: str, given: Mapping[str, Any]) -> dict[
         raise InvalidCall(f"$.{kind}.{name}", f"external {kind} are not supported", hint)
     if not given:
         hint = f"declare it under {kind} at the top level"
-        raise InvalidCall(path, f"there is no {one} {name[:100]} in this stack", hint)
-    raise InvalidCall(f"$.{kind}.{name}", f"the content of {one} {name[:100]} is missing", _SEND_CONTENT)
+        raise InvalidCall(path, f"there is no {singular} {name[:100]} in this stack", hint)
+    raise InvalidCall(f"$.{kind}.{name}", f"the content of {singular} {name[:100]} is missing", _SEND_CONTENT)
 
 
 def _mode(value: object, path: str) -> int:
-    """`0440` is an octal number, which YAML returns as a number or as text."""
+    """Read a file mode. `0440` is an octal number, which YAML returns as a number or as text."""
     if isinstance(value, int) and not isinstance(value, bool):
         return value
     digits = plain(value, path)

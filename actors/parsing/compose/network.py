@@ -101,7 +101,7 @@ def _networks(
 
 
 def _created(declared: dict[str, Any], path: str, notes: Notes) -> dict[str, Any]:
-    """How to create a network that does not exist yet."""
+    """Read the settings with which a network is created if it does not exist yet."""
     found: dict[str, Any] = {key: True for key in ("internal", "enable_ipv6") if declared.get(key)}
     # Swarm's overlay networks connect machines, but here all containers of a network are on the same one.
     if declared.get("driver") not in (None, "", "default", "bridge", "overlay"):
@@ -130,7 +130,7 @@ def _created(declared: dict[str, Any], path: str, notes: Notes) -> dict[str, Any
 
 
 def _hosts(given: object, path: str) -> list[str]:
-    """`["db:10.0.0.1"]`, `["db=10.0.0.1"]` or `{db: 10.0.0.1}` as `name=address`."""
+    """Convert `["db:10.0.0.1"]`, `["db=10.0.0.1"]` or `{db: 10.0.0.1}` to a list of `name=address`."""
     if isinstance(given, Mapping):
         return [
             f"{name}={address}" for name, addresses in given.items() for address in texts(addresses, f"{path}.{name}")
@@ -150,8 +150,8 @@ def read_ports(given: object, *, is_kept: bool = False) -> list[dict[str, Any]]:
 
 
 def _ports(given: object, path: str, draft: Draft, notes: Notes, *, is_kept: bool) -> Iterator[dict[str, Any]]:
-    """All ports without duplicates. Ports that only differ in the address are duplicates if one of them listens on
-    all addresses. `is_kept`: Docker publishes them, whose addresses stand for either IPv4 or IPv6, unlike ours."""
+    """Yield all ports without duplicates. Ports that only differ in the address are duplicates if one of them listens
+    on all addresses. `is_kept`: Docker publishes them, and unlike ours, its addresses stand for either IPv4 or IPv6."""
     found: dict[tuple[str, int, int], list[dict[str, Any]]] = {}
     for i, port in enumerate(items(given, path)):
         at = f"{path}[{i}]"
@@ -161,21 +161,21 @@ def _ports(given: object, path: str, draft: Draft, notes: Notes, *, is_kept: boo
             ports = _short_port(str(port), at, draft)
         else:
             raise InvalidCall(at, f"expected a port, got {kind_of(port)}", 'write "8080:80"')
-        for one in ports:
-            found.setdefault((one["protocol"], one["published"], one["target"]), []).append(one)
+        for entry in ports:
+            found.setdefault((entry["protocol"], entry["published"], entry["target"]), []).append(entry)
     for same in found.values():
-        by_address = {one.get("host_ip", ""): one for one in same}
+        by_address = {port.get("host_ip", ""): port for port in same}
         if is_kept and "" not in by_address:
             yield from by_address.values()
             continue
-        everywhere = [one for address, one in by_address.items() if address in _EVERYWHERE]
+        everywhere = [port for address, port in by_address.items() if address in _EVERYWHERE]
         if "127.0.0.1" in by_address:
             by_address.pop("::1", None)  # The proxy listens on both.
-        yield from [one for one in everywhere if "host_ip" in one][:1] or everywhere or by_address.values()
+        yield from [port for port in everywhere if "host_ip" in port][:1] or everywhere or by_address.values()
 
 
 def _short_port(given: str, path: str, draft: Draft) -> Iterator[dict[str, Any]]:
-    """`80`, `8080:80`, `127.0.0.1:8080:80/udp`, `8000-8010:80`"""
+    """Read the short form of a port: `80`, `8080:80`, `127.0.0.1:8080:80/udp` or `8000-8010:80`."""
     numbers, _, protocol = given.partition("/")
     *outside, inside = numbers.rsplit(":", 2)
     published = outside.pop() if outside else ""
@@ -211,5 +211,5 @@ def _each(
             # A port of a node needs a number.
             "mode": mode if number else "ingress",
         }
-        # Without an address, the port uses that of the server. Only an explicit one opens it to other machines.
+        # Without an address, the port uses the server's. Only an explicit one opens it to other machines.
         yield port | ({"host_ip": address} if address else {})

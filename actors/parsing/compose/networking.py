@@ -22,7 +22,7 @@ from .values import is_off
 
 
 class Destination(NamedTuple):
-    """Where a file is deployed: its stack so far, the nodes of the host that reads it, and those of other hosts."""
+    """Where a file is deployed: its stack so far, the nodes of the host that reads it, and the nodes of other hosts."""
 
     known: KnownStack
     here: tuple[str, ...]
@@ -45,7 +45,8 @@ class StatedNetworking(msgspec.Struct, kw_only=True):
 
 
 class NetworkingReader:
-    """Without a `destination`, the file is read by itself, as clients do. `services` have the keys of each service."""
+    """Reads the networking of one file. Without a `destination`, the file is read by itself, as clients do. `services`
+    have the keys of each service."""
 
     def __init__(
         self,
@@ -119,7 +120,7 @@ class NetworkingReader:
         return self.is_dockers and f"{self._stack}_{name}" not in outside
 
     def select_domains(self, name: str, domains: list[Any]) -> list[Any]:
-        """Select those of the domains in a service's labels that it gets. Under Compose, another proxy has read these
+        """Select which of the domains in its labels a service gets. Under Compose, another proxy has read these
         labels, and may have kept the service private."""
         self.stated.labelled.add(name)
         if not self.is_dockers:
@@ -179,7 +180,8 @@ def _listed(keys: Mapping[str, Any], key: str) -> list[Any]:
 
 
 def _explain_request(domains: list[Any]) -> str:
-    """The line has all settings of the routers, so that following it drops no guard."""
+    """Explain how to request these domains. The suggested line has all settings of the routers, so that following it
+    drops no guard."""
     defaults = msgspec.structs.asdict(Domain(name=""))
     shown = []
     for domain in domains:

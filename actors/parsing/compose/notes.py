@@ -17,7 +17,7 @@ from .values import BOOLEANS, kind_of
 _FLAGS = ("disable", "enable_ipv4", "enable_ipv6", "external", "internal", "read_only", "required")
 """Boolean keys. From a variable they get a text, and "false" must not count as set."""
 _NOT_DEFAULTS = (("mem_swappiness", 0),)
-"""Other keys with an empty value mean the same as without them."""
+"""The keys for which an empty value has a meaning. For all other keys, it is the same as omitting them."""
 
 
 class Notes:
@@ -37,8 +37,8 @@ class Notes:
         known: tuple[str, ...],
         ignored: Mapping[str, str] | None = None,
     ) -> dict[str, Any]:
-        """The known keys of an object that have a value. Keys in `ignored` with an empty reason are not reported. Any
-        other key is an error. Raises InvalidCall."""
+        """Return the known keys of an object that have a value. Keys in `ignored` with an empty reason are not
+        reported. Any other key is an error. Raises InvalidCall."""
         if given is None:
             given = {}
         if not isinstance(given, Mapping):
@@ -61,7 +61,9 @@ class Notes:
 
     def check_extensions(self, given: object, path: str, known: tuple[str, ...] = ()) -> None:
         """Record what was meant as `x-raftyard` in an object whose other keys are not checked."""
-        for key in given if isinstance(given, Mapping) else ():
+        if not isinstance(given, Mapping):
+            return
+        for key in given:
             if key not in known:
                 self._check_extension(str(key)[:100], path)
 
@@ -90,7 +92,7 @@ class Draft:
         part[last] = value
 
     def place(self, found: str, path: str) -> None:
-        """Errors in this part of the spec belong to another place in the document."""
+        """Report errors in this part of the spec at another place in the document."""
         self._places[found] = path
 
     def get(self, field: str) -> Any:
@@ -105,7 +107,7 @@ class Draft:
         self._places["$"] = f"{self.path}.{key}"
 
     def spec(self) -> ServiceSpec:
-        """The complete spec. Raises InvalidCall with the path in the document."""
+        """Return the complete spec. Raises InvalidCall with the path in the document."""
         from ..specs import read_spec  # `raftyard up` starts faster if it only reads ports.
 
         try:
@@ -114,7 +116,7 @@ class Draft:
             raise InvalidCall(self._place(error.path), error.message, error.hint, key=error.key) from None
 
     def _place(self, found: str) -> str:
-        """The key of the document from which a field of the spec came, as specific as possible."""
+        """Find the key of the document from which a field of the spec came, as specific as possible."""
         for field in sorted(self._places, key=len, reverse=True):
             if found == field or found.startswith((f"{field}.", f"{field}[")):
                 return self._places[field] + found.removeprefix(field)

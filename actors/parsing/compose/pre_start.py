@@ -1,7 +1,7 @@
 """Turns the `pre_start` steps of a service into jobs that it depends on (`state/services/pre_start.py`).
 
 A step is read like any other service, so permissions and the limits of tokens apply to it unchanged. As in Compose 5.6,
-it inherits every key that describes the container, and its own keys are merged like those of an override file.
+it inherits every key that describes the container, and its own keys are merged like the keys of an override file.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ NOT_IN_STEPS = (
     *("scale", "stdin_open", "tty", OURS),
 )
 _INHERITED_FIELDS = ("runtime", "force_update", "placement", "network_mode", "env")
-"""Of the service's `x-raftyard`."""
+"""The fields of a service's `x-raftyard` that its steps inherit."""
 _ELSEWHERE = "use a separate service, and depend on it with condition: service_completed_successfully"
 
 
@@ -106,9 +106,10 @@ def chain_steps(steps: Mapping[str, Step], drafts: Mapping[str, Draft]) -> None:
 
 
 def _fill_volumes_once(step: Draft, service: Draft, *, is_first: bool) -> None:
-    """Whenever Docker creates a container, its empty volumes get the files and the owner that its image has there.
-    Compose creates the service's container before any step runs. For the same result, only the first step fills
-    volumes, from the service's image. Otherwise, the next container would undo a `chown`."""
+    """Make sure that volumes are only filled once. Whenever Docker creates a container, its empty volumes get the files
+    and the owner that its image has there. Compose creates the service's container before any step runs. For the same
+    result, only the first step fills volumes, from the service's image. Otherwise, the next container would undo a
+    `chown`."""
     mounts = [mount for mount in service.get("volumes") or [] if mount.get("type", "volume") == "volume"]
     shared = [(mount.get("source"), mount["target"]) for mount in mounts if not mount.get("anywhere")]
     if not shared or not service.get("image"):

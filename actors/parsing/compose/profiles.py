@@ -23,7 +23,7 @@ def apply_profiles(document: dict[str, Any], profiles: Collection[str], variable
 
 
 def _is_enabled(name: str, service: Any, enabled: set[str]) -> bool:
-    """Check whether one of its profiles is enabled. An empty one is, unless others are named."""
+    """Check whether one of a service's profiles is enabled. An empty profile is enabled unless others are named."""
     profiles = texts(service.get("profiles"), f"$.services.{name}.profiles") if isinstance(service, dict) else ()
     return not profiles or "*" in enabled or not enabled.isdisjoint(profiles)
 

@@ -36,7 +36,7 @@ def replace_container_names(services: Mapping[str, dict[str, Any]], project: str
 
 
 def _without_container(given: object, by_container: Mapping[str, str]) -> object:
-    """`container:shop-db:ro` becomes `db:ro`."""
+    """Replace a container's name by its service: `container:shop-db:ro` becomes `db:ro`."""
     kind, _, rest = str(given).partition(":")
     container, colon, access = rest.partition(":")
     return f"{by_container[container]}{colon}{access}" if kind == "container" and container in by_container else given
@@ -58,7 +58,7 @@ class Relations:
         self._notes = notes
 
     def aliases(self) -> dict[str, tuple[str, ...]]:
-        """The names by which other services link to each one."""
+        """Return the names by which other services link to each one."""
         found: dict[str, dict[str, None]] = {}
         for name in self._services:
             for other, alias in self._links(name):
@@ -67,15 +67,16 @@ class Relations:
         return {name: tuple(aliases) for name, aliases in found.items()}
 
     def depends_on(self, name: str) -> dict[str, str]:
-        """The services that a service waits for: through `depends_on`, links, `volumes_from` or a shared network."""
+        """Return the services that a service waits for: through `depends_on`, links, `volumes_from` or a shared
+        network."""
         found = dict(self._stated(self._services[name].get("depends_on") or {}, f"$.services.{name}.depends_on"))
         for other, _ in (*self._links(name), *self._volumes_from(name), *self._shared_namespaces(name)):
             found.setdefault(f"{self._stack}_{other}", "started")
         return found
 
     def restarts_with(self, name: str) -> list[str]:
-        """Those of `depends_on` that have `restart: true`. As in Compose, links and a shared network imply that, unless
-        `depends_on` names the service."""
+        """List the services in `depends_on` that have `restart: true`. As in Compose, links and a shared network imply
+        that, unless `depends_on` names the service."""
         given, path = self._services[name].get("depends_on") or {}, f"$.services.{name}.depends_on"
         stated = [
             other
@@ -134,7 +135,8 @@ class Relations:
             yield self._full(str(name), at), _CONDITIONS[condition]
 
     def _links(self, name: str) -> Iterator[tuple[str, str]]:
-        """`["db", "db:database"]`: another service, and its name for this one."""
+        """Read links such as `["db", "db:database"]`. Yields each linked service, and the name by which this one knows
+        it."""
         path = f"$.services.{name}.links"
         for link in texts(self._services[name].get("links"), path):
             other, _, alias = link.partition(":")
@@ -142,7 +144,7 @@ class Relations:
             yield other, alias or other
 
     def _volumes_from(self, name: str) -> Iterator[tuple[str, str]]:
-        """`["db", "db:ro"]`: another service, and `ro` for read-only access."""
+        """Read `volumes_from`, such as `["db", "db:ro"]`. Yields each service, with `ro` for read-only access."""
         path = f"$.services.{name}.volumes_from"
         for i, given in enumerate(texts(self._services[name].get("volumes_from"), path)):
             other, _, access = given.partition(":")
@@ -153,7 +155,7 @@ class Relations:
             yield other, access
 
     def _shared_namespaces(self, name: str) -> Iterator[tuple[str, str]]:
-        """`service:vpn`: the services whose network, shared memory or processes it uses."""
+        """Yield the services whose network, shared memory or processes this one uses, as with `service:vpn`."""
         for key in _NAMESPACES:
             kind, _, other = str(self._services[name].get(key) or "").partition(":")
             if kind == "service":
@@ -161,7 +163,7 @@ class Relations:
                 yield other, ""
 
     def _full(self, name: str, path: str) -> str:
-        """The name of the service in the cluster. Raises InvalidCall if the document does not contain it."""
+        """Return the name of a service in the cluster. Raises InvalidCall if the document does not contain it."""
         if name not in self._services:
             hint = did_you_mean(name, self._services, f"the services are {', '.join(self._services)}")
             raise InvalidCall(path, f"there is no service {name[:100]} in this stack", hint)

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 
 LOCAL = "deploy the file with: raftyard stack deploy"
 MAX_CHARACTERS = 1 << 16
-"""Of all texts together. Reading that many takes a tenth of a second, during which the cluster does nothing else."""
+"""The limit for all texts together. Reading that many takes a tenth of a second, during which the cluster does nothing
+else."""
 MAX_FILES = 20
 _REFERENCE = re.compile(r"\$\{?(\w+)", re.ASCII)
 _ELSEWHERE = ("extends", "env_file", "label_file")
@@ -160,6 +161,8 @@ def _resolve_document(document: Any, variables: Mapping[str, str], profiles: Seq
                 raise InvalidCall(f"$.services.{name}.{key}", f"{key} names a file that is not here", LOCAL)
     resolve_environments(document, variables)
     for defined in (document.get("secrets"), document.get("configs")):
-        for definition in defined.values() if isinstance(defined, dict) else ():
+        if not isinstance(defined, dict):
+            continue
+        for definition in defined.values():
             if isinstance(definition, dict) and str(definition.get("environment")) in variables:
                 definition["content"] = variables[str(definition.pop("environment"))]

@@ -30,7 +30,7 @@ _PORTS = re.compile(r"(\d{1,5})(?:-(\d{1,5}))?", re.ASCII)
 
 
 def kind_of(value: object) -> str:
-    """A description of the value for error messages."""
+    """Describe a value for error messages."""
     match value:
         case None:
             return "nothing"
@@ -48,14 +48,14 @@ def kind_of(value: object) -> str:
 
 
 def text(value: object, path: str) -> str:
-    """Actual text, not another type that looks like text."""
+    """Read a value that has to be text, and not another type that looks like text."""
     if isinstance(value, str):
         return value
     raise InvalidCall(path, f"expected a string, got {kind_of(value)}", "write it in quotes")
 
 
 def plain(value: object, path: str) -> str:
-    """Text, or a number or boolean in YAML."""
+    """Read a value as text, even if YAML has made it a number or a boolean."""
     match value:
         case None:
             return ""
@@ -67,7 +67,7 @@ def plain(value: object, path: str) -> str:
 
 
 def boolean(value: object, path: str) -> bool:
-    """A boolean. Values from variables are texts."""
+    """Read a boolean, which may be a text because it comes from a variable."""
     if isinstance(value, bool):
         return value
     if isinstance(value, str) and value.lower() in BOOLEANS:
@@ -84,14 +84,14 @@ def items(value: object, path: str) -> list[Any]:
 
 
 def texts(value: object, path: str) -> list[str]:
-    """A list of texts. A single text is accepted as a list."""
+    """Read a list of texts. A single text is accepted as a list."""
     if isinstance(value, str):
         return [value]
     return [plain(item, f"{path}[{i}]") for i, item in enumerate(items(value or [], path))]
 
 
 def whole(value: object, path: str) -> int:
-    """An integer. Values from variables are texts."""
+    """Read an integer, which may be a text because it comes from a variable."""
     if isinstance(value, int) and not isinstance(value, bool):
         return value
     if isinstance(value, str) and value.isascii() and value.isdigit() and len(value) <= 18:
@@ -100,7 +100,7 @@ def whole(value: object, path: str) -> int:
 
 
 def number(value: object, path: str) -> float:
-    """A number that must not be negative if it is written as text."""
+    """Read a number. If it is written as text, it must not be negative."""
     if isinstance(value, int | float) and not isinstance(value, bool):
         if not abs(value) <= _LARGEST:  # The same applies to anything that is not a number.
             raise InvalidCall(path, f"{kind_of(value)} is out of range", "for example 0.5")
@@ -111,12 +111,12 @@ def number(value: object, path: str) -> float:
 
 
 def milli(value: object, path: str) -> int:
-    """`"0.5"`: thousandths, of a core for example."""
+    """Read a number such as `"0.5"` as thousandths, for example of a core."""
     return round(number(value, path) * 1_000)
 
 
 def mib(value: object, path: str) -> int:
-    """`512M`, `1.5g`, `512MiB`, or bytes; whole MiB, rounded up."""
+    """Read a size such as `512M`, `1.5g`, `512MiB` or a number of bytes, and round it up to whole MiB."""
     size = str(value).strip() if isinstance(value, int | str) and value is not True else ""
     found = _BYTES.fullmatch(size) if len(size) <= _LONGEST else None
     if found is None:
@@ -126,7 +126,7 @@ def mib(value: object, path: str) -> int:
 
 
 def seconds(value: object, path: str) -> float:
-    """`1m30s`, `500ms`."""
+    """Read a duration such as `1m30s` or `500ms`."""
     found = duration_ns(value) if isinstance(value, str) and len(value) <= _LONGEST else None
     if found is not None:
         return found / NS_PER_S
@@ -137,7 +137,7 @@ def seconds(value: object, path: str) -> float:
 
 
 def command(value: object, path: str) -> list[str]:
-    """A list, or a text that is split like a shell command."""
+    """Read a command, which is a list, or a text that is split as a shell would split it."""
     if value is None:
         return []
     if isinstance(value, str):
@@ -149,12 +149,12 @@ def command(value: object, path: str) -> list[str]:
 
 
 def pairs(value: object, path: str, example: str) -> dict[str, str]:
-    """`KEY: value` pairs, or a list of `KEY=value`. A key without a value has an empty one."""
+    """Read `KEY: value` pairs, or a list of `KEY=value`. A key without a value has an empty one."""
     return {key: text or "" for key, text in optional_pairs(value, path, example).items()}
 
 
 def optional_pairs(value: object, path: str, example: str) -> dict[str, str | None]:
-    """`KEY: value` pairs, or a list of `KEY=value`. A key without a value has None."""
+    """Read `KEY: value` pairs, or a list of `KEY=value`. A key without a value has None."""
     if value is None:
         return {}
     if isinstance(value, Mapping):
@@ -169,7 +169,7 @@ def optional_pairs(value: object, path: str, example: str) -> dict[str, str | No
 
 
 def port_range(value: str, path: str) -> range:
-    """`80`, or `8000-8010`."""
+    """Read a port such as `80`, or a range such as `8000-8010`."""
     found = _PORTS.fullmatch(value)
     if found is None:
         raise InvalidCall(path, f"{value[:40]!r} is not a valid port", 'use 1 to 65535, for example "8080:80"')

@@ -28,7 +28,7 @@ class ExpandsTooFar(WrongVariable):
 
 
 def with_variables(value: Any, environ: Mapping[str, str], unset: dict[str, None]) -> Any:
-    """The value with all variables replaced: `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:?message}` and
+    """Return the value with all variables replaced: `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:?message}` and
     `${NAME:+other}`. `$$` is a dollar sign, and so is any other dollar. Defaults may contain variables. Names that
     are not set are empty, and added to `unset`. Raises WrongVariable."""
     return Replacer(environ, unset).replace_variables(value)
@@ -75,7 +75,7 @@ class Replacer:
         return "".join((*parts, text[at:]))
 
     def _end(self, text: str, start: int) -> int:
-        """The position of the closing brace for the one before `start`."""
+        """Find the closing brace that matches the opening one before `start`."""
         depth = 1
         for found in _BRACE.finditer(text, start):
             depth += 1 if found[0] == "${" else -1

@@ -23,7 +23,8 @@ from .pre_start import NOT_IN_STEPS
 from .written_resources import WrittenResources
 
 MOST_SERVICES = 100
-"""Writing that many takes a tenth of a second, during which the cluster does nothing else."""
+"""The most services for which a file is written. That many take a tenth of a second, during which the cluster does
+nothing else."""
 _HEAD = "# Written by Raftyard from the settings of the services.\n"
 _SAME = (
     *("image", "entrypoint", "user", "working_dir", "hostname", "container_name", "stop_signal"),
@@ -40,7 +41,8 @@ _RESTARTS = {"any": "always", "none": "no", "on-failure": "on-failure"}
 
 
 def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
-    """The text for the services of a stack, by their full names. Empty if there is none that means the same."""
+    """Write the file for the services of a stack, which are given by their full names. The result is empty if no file
+    would mean the same."""
     if len(specs) > MOST_SERVICES:
         return ""
     copies = max([spec.copies for spec in specs.values()], default=1)
@@ -56,7 +58,8 @@ def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
 
 
 def _write_exactly(stack: str, document: Mapping[str, Any], specs: Mapping[str, ServiceSpec]) -> str:
-    """Add our fields for what the keys of Compose do not say, and return the text. Empty if it has other specs."""
+    """Add our fields for what the keys of Compose do not say, and return the text. The result is empty if reading it
+    would give different specs."""
     names = {name.removeprefix(f"{stack}_"): name for name in specs}
     for _ in range(2):
         text = dump(_with_dollars(document))
@@ -91,7 +94,7 @@ def _move_steps_inside(stack: str, services: dict[str, Any], specs: Mapping[str,
 
 
 def _service(stack: str, service: str, specs: Mapping[str, ServiceSpec], resources: WrittenResources) -> dict[str, Any]:
-    """The keys of Compose for common settings."""
+    """Express a service's common settings with the keys of Compose."""
     spec = specs[service]
     # The reader makes a job of a service that another one waits for, and gives it an end for simulations.
     is_awaited = any(other.depends_on.get(service) == "completed" for other in specs.values())
@@ -126,7 +129,7 @@ def _restart(spec: ServiceSpec) -> str:
 
 
 def _command(words: tuple[str, ...]) -> str | list[str]:
-    """As in a shell, if it has only one line."""
+    """Write a command as a shell would take it, or as a list if it has several lines."""
     return list(words) if "\n" in "".join(words) else shlex.join(words)
 
 
@@ -138,8 +141,8 @@ def _deploy(spec: ServiceSpec, said: Mapping[str, Any], *, is_implied_job: bool)
         "labels": spec.labels,
         "resources": {
             kind: amounts
-            for kind, one in (("limits", spec.limits), ("reservations", spec.reservations))
-            if (amounts := _amounts(one.cpu_milli, one.memory_mib))
+            for kind, resources in (("limits", spec.limits), ("reservations", spec.reservations))
+            if (amounts := _amounts(resources.cpu_milli, resources.memory_mib))
         },
         "placement": placement,
         "update_config": _timed(said.get("update", {})),
@@ -154,7 +157,7 @@ def _amounts(cpu_milli: int, memory_mib: int) -> dict[str, str]:
 
 
 def _timed(said: Mapping[str, Any]) -> dict[str, Any]:
-    """`{"delay_s": 10.0}` as `{"delay": "10s"}`"""
+    """Convert fields such as `{"delay_s": 10.0}` to `{"delay": "10s"}`."""
     return {
         key.removesuffix("_s"): f"{value:.9f}".rstrip("0").rstrip(".") + "s" if key.endswith("_s") else value
         for key, value in said.items()
@@ -163,7 +166,8 @@ def _timed(said: Mapping[str, Any]) -> dict[str, Any]:
 
 def _port(port: HostPort) -> str | dict[str, Any]:
     published = str(port.published) if port.published else ""
-    target, udp = port.target or port.published, "/udp" if port.protocol == "udp" else ""
+    target = port.target or port.published
+    udp = "/udp" if port.protocol == "udp" else ""
     if port.mode == "host":
         long_form = {"target": target, "published": published, "protocol": port.protocol, "mode": "host"}
         return long_form | {"host_ip": port.host_ip} if port.host_ip else long_form
@@ -174,7 +178,7 @@ def _port(port: HostPort) -> str | dict[str, Any]:
 
 
 def _settings(value: Any) -> Any:
-    """All fields as JSON, also those with default values."""
+    """Convert a value to JSON, including the fields that have their default values."""
     if isinstance(value, HostPort):
         return msgspec.to_builtins(value) | {"mode": value.mode}
     if isinstance(value, tuple):
@@ -187,7 +191,7 @@ def _settings(value: Any) -> Any:
 
 
 def _missing(wanted: Mapping[str, Any], found: Mapping[str, Any]) -> dict[str, Any]:
-    """What has to be added to get the wanted settings."""
+    """Return what has to be added to `found` to get the wanted settings."""
     missing = {}
     for name, value in wanted.items():
         known = found.get(name)
@@ -197,7 +201,7 @@ def _missing(wanted: Mapping[str, Any], found: Mapping[str, Any]) -> dict[str, A
 
 
 def _with_dollars(value: Any) -> Any:
-    """The reader replaces variables, so a dollar sign is written twice."""
+    """Double each dollar sign, because the reader replaces variables."""
     if isinstance(value, dict):
         return {key: _with_dollars(item) for key, item in value.items()}
     if isinstance(value, list | tuple):

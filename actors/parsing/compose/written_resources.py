@@ -22,7 +22,7 @@ class WrittenResources:
         self.top: dict[str, dict[str, Any]] = {}
 
     def write_keys(self, spec: ServiceSpec) -> dict[str, Any]:
-        """Return the keys of a service. Those that it does not need are empty."""
+        """Return the keys of a service. Keys that it does not need are empty."""
         return {
             "volumes": [self._write_mount(mount) for mount in spec.volumes if mount.type != "tmpfs"],
             "tmpfs": [_write_tmpfs(mount) for mount in spec.volumes if mount.type == "tmpfs"],
@@ -83,6 +83,6 @@ def _write_tmpfs(mount: Mount) -> str:
 
 
 def _select(part: msgspec.Struct, *fields: str) -> dict[str, Any]:
-    """Return those of the fields that do not have their default values."""
+    """Return these fields of a struct, except for any that have their default values."""
     stated = msgspec.to_builtins(part)
     return {field: stated[field] for field in fields if field in stated}

@@ -12,7 +12,7 @@ from .routers import Router
 from .rules import Place
 
 _MOST_PLACES = 3 * MOST_DOMAINS
-"""All routers are compared with each other. Many files have two for each domain."""
+"""A limit, because all routers are compared with each other. Many files have two routers for each domain."""
 _MOST_ROUNDS = 5
 _ADVICE = "remove the label, or write x-raftyard: {domains: […]}"
 
@@ -26,12 +26,12 @@ class Note(NamedTuple):
 
 
 def domains_of(routers: Sequence[Router]) -> tuple[list[Settings], list[Note]]:
-    """The domains as in a spec, and what users should know."""
+    """Return the domains of these routers, in the form that a spec has, and the notes for users."""
     if sum(len(router.places) or 1 for router in routers) > _MOST_PLACES:
         why = f"no router gets a domain, because they have more than {_MOST_PLACES} names and paths; use fewer"
         return [], [Note(routers[0], f"{routers[0].label}.rule", why)]
     routers = _for_https(routers)
-    notes = [Note(one, label, why) for one in routers for label, why in one.ignored]
+    notes = [Note(router, label, why) for router in routers for label, why in router.ignored]
     for router in routers:
         if router.refusal is not None:
             label, why = router.refusal
@@ -44,14 +44,16 @@ def domains_of(routers: Sequence[Router]) -> tuple[list[Settings], list[Note]]:
         notes += [Note(router, f"{router.label}.rule", why) for router, _, why in lost]
         gone = {(router.owner, router.label, place) for router, place, _ in lost}
         routers = [
-            one._replace(domains={at: it for at, it in one.domains.items() if (one.owner, one.label, at) not in gone})
-            for one in routers
+            router._replace(
+                domains={at: it for at, it in router.domains.items() if (router.owner, router.label, at) not in gone}
+            )
+            for router in routers
         ]
     return [], notes
 
 
 def _compared(routers: Sequence[Router]) -> tuple[list[Settings], list[tuple[Router, Place, str]]]:
-    """The domains, and the places of routers that cannot have one, each with the reason."""
+    """Return the domains, and the places of routers that cannot have one, each with the reason."""
     found: dict[tuple[str, str], Settings] = {}
     lost = []
     for router in routers:
@@ -65,11 +67,12 @@ def _compared(routers: Sequence[Router]) -> tuple[list[Settings], list[tuple[Rou
 
 
 def _for_https(routers: Sequence[Router]) -> list[Router]:
-    """All domains send visitors from HTTP to HTTPS, so routers that do this only count for names without others."""
+    """Select the routers that count for HTTPS. Every domain redirects HTTP to HTTPS anyway, so a router that only does
+    this counts just for names without another router."""
     others = [router for router in routers if not router.is_for_http]
-    taken = {name for router in others for name in router.names or [one.name for one in router.places] or [""]}
+    taken = {name for router in others for name in router.names or [place.name for place in router.places] or [""]}
     for router in routers:
-        places = tuple([one for one in router.places if taken.isdisjoint((one.name, ""))])
+        places = tuple([place for place in router.places if taken.isdisjoint((place.name, ""))])
         if router.is_for_http and (places or not taken):
             domains = {place: domain for place, domain in router.domains.items() if place in places}
             others.append(router._replace(places=places, domains=domains))
@@ -100,17 +103,23 @@ def _guards(domain: Settings) -> Settings:
 
 
 def unguarded(domains: Sequence[Domain], routers: Sequence[Router]) -> Iterator[tuple[Domain, str]]:
-    """The domains of a service that are open although its routers have a guard, each with that guard."""
-    for router in [one for one in _for_https(routers) if one.guard][:_MOST_PLACES]:
+    """Yield the domains of a service that are open although its routers have a guard, each with that guard."""
+    for router in [candidate for candidate in _for_https(routers) if candidate.guard][:_MOST_PLACES]:
         if router.places:
             serving = [_serving(place, domains) for place in router.places]
         else:
-            serving = [one for one in domains if not router.names or one.name in router.names]
-        yield from ((one, router.guard) for one in serving if one is not None and not (one.is_guarded or one.redirect))
+            serving = [domain for domain in domains if not router.names or domain.name in router.names]
+        yield from (
+            (domain, router.guard)
+            for domain in serving
+            if domain is not None and not (domain.is_guarded or domain.redirect)
+        )
 
 
 def _serving(place: Place, domains: Sequence[Domain]) -> Domain | None:
     path = place.path.rstrip("/")
-    named = [one for one in domains if one.name == place.name and (one.match != "exact" or one.path == path)]
-    found = [one for one in named if f"{path}/".startswith(f"{one.path}/")]
+    named = [
+        domain for domain in domains if domain.name == place.name and (domain.match != "exact" or domain.path == path)
+    ]
+    found = [domain for domain in named if f"{path}/".startswith(f"{domain.path}/")]
     return max(found, key=lambda one: len(one.path), default=None)

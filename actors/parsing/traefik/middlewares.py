@@ -45,26 +45,26 @@ class Middleware(NamedTuple):
 
 
 def items(text: str) -> list[str]:
-    """The items of a list in a label."""
+    """Split a list in a label into its items."""
     return [item.strip() for item in text.split(",") if item.strip()]
 
 
 def local_name(name: str) -> str:
-    """Without the provider, if that stands for labels."""
+    """Remove the provider from a name, if that provider is the labels themselves."""
     return name.strip().lower().removesuffix("@docker").removesuffix("@swarm")
 
 
 def middlewares_in(names: str, defined: Mapping[str, Options]) -> Iterator[Middleware]:
-    """The middlewares in a list, with the members of chains in their place."""
+    """Yield the middlewares in a list, with each chain replaced by its members."""
     left = items(names)[::-1]
     for _ in range(_MOST):
         if not left:
             return
-        one = _middleware(local_name(left.pop()), defined)
-        if one.kind == "chain" and set(one.options) == {"middlewares"}:
-            left += items(one.options["middlewares"])[::-1]
+        middleware = _middleware(local_name(left.pop()), defined)
+        if middleware.kind == "chain" and set(middleware.options) == {"middlewares"}:
+            left += items(middleware.options["middlewares"])[::-1]
         else:
-            yield one
+            yield middleware
     if left:
         yield Middleware(left[-1])
 
@@ -81,37 +81,37 @@ class Unsupported(Exception):
 
 
 Settings = dict[str, Any]
-"""Of a domain, as in a spec."""
+"""The settings of a domain, as in a spec."""
 
 
 def settings_of(middlewares: list[Middleware], place: Place) -> Settings:
-    """What the middlewares of a router do at one of its places. Raises Unsupported."""
+    """Return the settings that correspond to a router's middlewares at one of its places. Raises Unsupported."""
     found: Settings = {}
-    for one in middlewares:
-        if one.is_harmless or one.kind == "redirectscheme":
+    for middleware in middlewares:
+        if middleware.is_harmless or middleware.kind == "redirectscheme":
             continue
-        if not one.kind:
-            raise Unsupported(f"{one.described} is not defined by the labels of this stack")
-        if one.kind not in _KINDS:
-            raise Unsupported(f"{one.described} is not supported")
-        read, known = _KINDS[one.kind]
-        if unknown := [option for option in one.options if option not in known]:
-            raise Unsupported(f"the option {unknown[0][:100]} of {one.described} is not supported")
-        for key, value in read(one, place).items():
+        if not middleware.kind:
+            raise Unsupported(f"{middleware.described} is not defined by the labels of this stack")
+        if middleware.kind not in _KINDS:
+            raise Unsupported(f"{middleware.described} is not supported")
+        read, known = _KINDS[middleware.kind]
+        if unknown := [option for option in middleware.options if option not in known]:
+            raise Unsupported(f"the option {unknown[0][:100]} of {middleware.described} is not supported")
+        for key, value in read(middleware, place).items():
             if found.setdefault(key, value) != value:
-                raise Unsupported(f"{one.described} is the second of its kind")
+                raise Unsupported(f"{middleware.described} is the second of its kind")
     if "redirect" in found and "strip_prefix" in found:
         raise Unsupported("a prefix cannot be stripped from a redirect")
     return found
 
 
 def ignored_in(middlewares: list[Middleware]) -> Iterator[str]:
-    """What is harmless and has no effect, in words."""
-    for one in middlewares:
-        if one.is_harmless:
-            yield f"{one.described} has no equivalent"
-        elif one.kind == "basicauth" and is_true(one.options.get("removeheader", "")):
-            yield f"removeheader of {one.described} has no equivalent"
+    """Describe each part of these middlewares that is harmless and has no effect."""
+    for middleware in middlewares:
+        if middleware.is_harmless:
+            yield f"{middleware.described} has no equivalent"
+        elif middleware.kind == "basicauth" and is_true(middleware.options.get("removeheader", "")):
+            yield f"removeheader of {middleware.described} has no equivalent"
 
 
 def is_true(text: str) -> bool:
@@ -120,7 +120,7 @@ def is_true(text: str) -> bool:
 
 def _password(middleware: Middleware, _: Place) -> Settings:
     logins = list(dict.fromkeys(items(middleware.options.get("users", ""))))
-    faults = [] if logins == [HIDDEN] else [one for one in logins if fault_of(one) or is_plain(one)]
+    faults = [] if logins == [HIDDEN] else [login for login in logins if fault_of(login) or is_plain(login)]
     if faults or not 0 < len(logins) <= MOST_USERS:
         what = f"1 to {MOST_USERS} lines from `htpasswd -nB USER`, with $ written as $$"
         raise Unsupported(f"the users of {middleware.described} are not {what}")
@@ -128,14 +128,14 @@ def _password(middleware: Middleware, _: Place) -> Settings:
 
 
 def _allow(middleware: Middleware, _: Place) -> Settings:
-    networks = [network_of(one) for one in items(middleware.options.get("sourcerange", ""))]
+    networks = [network_of(source) for source in items(middleware.options.get("sourcerange", ""))]
     if not all(networks) or not 0 < len(networks) <= MOST_NETWORKS:
         raise Unsupported(f"{middleware.described} does not list 1 to {MOST_NETWORKS} addresses or networks")
     return {"allow": networks}
 
 
 def _strip_prefix(middleware: Middleware, place: Place) -> Settings:
-    """Traefik strips the first prefix with which a request begins."""
+    """Read `stripprefix`. Traefik strips the first prefix with which a request begins."""
     for prefix in items(middleware.options.get("prefixes", "")):
         if prefix.rstrip("/") == place.path.rstrip("/"):
             return {"strip_prefix": True} if prefix.rstrip("/") else {}
@@ -159,4 +159,4 @@ _KINDS: dict[str, tuple[Callable[[Middleware, Place], Settings], tuple[str, ...]
     "stripprefix": (_strip_prefix, ("prefixes", "forceslash")),
     "redirectregex": (_redirect, ("regex", "replacement", "permanent")),
 }
-"""The function that reads each, and the options that it knows."""
+"""For each kind of middleware: the function that reads it, and the options that this function knows."""

@@ -15,7 +15,8 @@ _REPLACEMENT = re.compile(r"https://(?P<start>[a-z0-9.-]*+/?)\$(\{1\}|1)")
 
 
 def redirect_of(regex: str, replacement: str, domain: str) -> str | None:
-    """Where all visitors of a domain are sent, as in a spec. Empty: nowhere. None if that cannot be said."""
+    """Return where all visitors of a domain are sent, in the form that a spec has. The result is empty if they are not
+    redirected, and None if that cannot be determined."""
     if len(regex) > _LONGEST:
         return None
     is_fixed = "$" not in replacement and replacement.count("/") >= 2 and is_redirect(replacement)

@@ -46,7 +46,7 @@ class Router(NamedTuple):
     places: tuple[Place, ...]
     """Empty if its rule is not understood."""
     names: tuple[str, ...]
-    """The domains to which its rule is limited. Empty: none."""
+    """The domains to which its rule is limited. Empty if it has no such limit."""
     priority: int
     guard: str
     """What may keep visitors out, in words. Empty if nothing does."""
@@ -66,11 +66,11 @@ class _Defined(NamedTuple):
     services: dict[str, dict[str, Options]]
     """By the service of the stack that has the labels."""
     owners: dict[str, str]
-    """Which service of the stack that is."""
+    """For each Traefik service, the service of the stack that has its labels."""
 
 
 def routers_by_service(labels: Labels) -> dict[str, list[Router]]:
-    """All routers with a rule, by the service that answers."""
+    """Return all routers with a rule, by the service that answers."""
     enabled = {owner: own for owner, given in labels.items() if _is_enabled(own := _in_lower_case(given))}
     services = {owner: _of_kind("services", own) for owner, own in enabled.items()}
     defined = _Defined({}, services, {name: owner for owner, own in services.items() for name in own})
@@ -108,7 +108,9 @@ def _router(owner: str, name: str, options: Options, defined: _Defined) -> Route
     label, rule, priority = f"{_PREFIX}routers.{name}", options["rule"], options.get("priority", "")
     middlewares = list(middlewares_in(options.get("middlewares", ""), defined.middlewares))
     unknown = list(_unknown(options))
-    guards = [what for _, what in unknown] + [one.described for one in middlewares if one.may_guard]
+    guards = [what for _, what in unknown] + [
+        middleware.described for middleware in middlewares if middleware.may_guard
+    ]
     wanted = local_name(options.get("service", name))
     is_own = "service" not in options or wanted in defined.services[owner]
     router = Router(
@@ -136,9 +138,9 @@ def _router(owner: str, name: str, options: Options, defined: _Defined) -> Route
 
 
 def _unknown(options: Options) -> Iterator[tuple[str, str]]:
-    """(key, what it is) for the labels of a router that are not known to be harmless."""
+    """Yield the key and a description of each label of a router that is not known to be harmless."""
     entry_points = items(options.get("entrypoints", "").lower())
-    if entry_points and not any(_PUBLIC.fullmatch(one) for one in entry_points):
+    if entry_points and not any(_PUBLIC.fullmatch(entry_point) for entry_point in entry_points):
         yield "entrypoints", f"the private entry point {entry_points[0][:100]}"
     for key, value in options.items():
         is_harmless = key.startswith(_HARMLESS_BELOW) or (key, value) == ("tls.options", "default")
@@ -149,7 +151,7 @@ def _unknown(options: Options) -> Iterator[tuple[str, str]]:
 def _is_for_http(options: Options, middlewares: list[Middleware]) -> bool:
     entry_points = items(options.get("entrypoints", "").lower())
     is_plain = not any(key.startswith("tls") for key in options) and not any(map(_ENCRYPTED.search, entry_points))
-    return bool(entry_points) and is_plain and any(one.kind == "redirectscheme" for one in middlewares)
+    return bool(entry_points) and is_plain and any(middleware.kind == "redirectscheme" for middleware in middlewares)
 
 
 def _with_middlewares(router: Router, middlewares: list[Middleware]) -> Router:
@@ -168,7 +170,7 @@ def _domain(place: Place, settings: Settings) -> Settings:
 
 
 def _with_service(router: Router, wanted: str, services: Mapping[str, Options]) -> Router:
-    """With what the labels say about the replicas."""
+    """Add to a router what the labels of its Traefik service say about the replicas."""
     if all("redirect" in domain for domain in router.domains.values()):
         return router
     if "@" in wanted:

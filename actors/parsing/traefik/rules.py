@@ -37,7 +37,7 @@ class _Unknown(Exception):
 
 
 def places_of(rule: str) -> tuple[Place, ...] | None:
-    """None if domains cannot match the same requests."""
+    """Return the places that a rule matches, or None if domains cannot match the same requests."""
     if len(rule) > _LONGEST:
         return None
     tokens = _TOKEN.findall(rule)[::-1]
@@ -45,12 +45,13 @@ def places_of(rule: str) -> tuple[Place, ...] | None:
         places = _any_of(tokens, 0)
     except (_Unknown, IndexError):
         return None
-    is_known = not tokens and all(can_be_served(one.name, one.path.rstrip("/")) for one in places)
+    is_known = not tokens and all(can_be_served(place.name, place.path.rstrip("/")) for place in places)
     return tuple(dict.fromkeys(places)) if is_known else None
 
 
 def names_in(rule: str) -> tuple[str, ...]:
-    """The domains to which any rule is limited. Empty if it may match others."""
+    """Return the domains to which a rule is limited, even if it is not fully understood. Empty if it may match other
+    domains."""
     tokens = _TOKEN.findall(rule[: _LONGEST + 1])
     depth, names, is_limited = 0, [], False
     for before, token in zip(["", *tokens], [*tokens, "||"], strict=True):
@@ -81,7 +82,7 @@ def _all_of(tokens: list[str], depth: int) -> list[Place]:
         others = _matcher(tokens, depth)
         if len(places) * len(others) > MOST_DOMAINS:
             raise _Unknown
-        places = [_both(one, other) for one in places for other in others]
+        places = [_both(place, other) for place in places for other in others]
     return places
 
 

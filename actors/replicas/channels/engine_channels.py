@@ -12,7 +12,7 @@ from .sessions import Sessions
 
 
 class EngineChannels:
-    """Part of an Engine."""
+    """The part of an Engine that opens channels."""
 
     def __init__(self, context: Context, runtime: Runtime | SimulatedEngine, table: ReplicaTable) -> None:
         self._context = context
@@ -21,7 +21,7 @@ class EngineChannels:
         self._sessions = Sessions(lambda: context)
 
     def start(self, request: StartChannel) -> None:
-        """Answer if the replica is here."""
+        """Open a channel and answer the request, if its replica is here."""
         asked = request.cluster, request.task
         current = self._table.current()
         seen = next((replica for key, replica in current.items() if (key.cluster, key.task) == asked), None)

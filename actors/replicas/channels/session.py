@@ -15,7 +15,8 @@ from ...units import ns_from_s
 SILENCE_S = 60.0
 """A channel ends when its client has been silent for this long."""
 _MOST_WAITING = 4
-"""Of more turns, the oldest is answered at once: its client has probably lost the connection and repeated it."""
+"""If more turns than this are waiting, the oldest is answered at once: its client has probably lost the connection and
+repeated it."""
 
 
 class Replicas(Protocol):
@@ -95,7 +96,7 @@ class ChannelSession(Actor):
         exception_value: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        """The command ends, also after a bug."""
+        """End the command even after a bug."""
         self.on_stop()
 
     def _take(self, message: TakeTurn) -> None:

@@ -10,11 +10,11 @@ from ...system import Context, Restart
 from .session import ChannelSession, Replicas
 
 MOST_CHANNELS = 64
-"""Each needs a thread and up to 2 MiB."""
+"""A limit, because each channel needs a thread and up to 2 MiB."""
 
 
 class Sessions:
-    """Those that an actor has started. Its `context` is available once it has started itself."""
+    """The sessions that an actor has started. The actor's `context` is only available once it has started itself."""
 
     def __init__(self, context: Callable[[], Context]) -> None:
         self._context = context

@@ -33,7 +33,7 @@ from .knocker import Knocked, Knocker
 from .shutdown import MachineStops, needs_host
 
 CLUSTER = "0"
-"""The only one with pools."""
+"""The only cluster that has pools."""
 ALERT_S = 0.5
 """The interval of ticks while a lease may be about to expire."""
 
@@ -55,7 +55,7 @@ class _LocalPool:
 
 
 class EnginePools:
-    """Part of an Engine. Only the host's own container engine has `hosts`, and pools."""
+    """The part of an Engine that manages pools. Only the host's own container engine has `hosts`, and pools."""
 
     def __init__(
         self,
@@ -82,7 +82,7 @@ class EnginePools:
         self._awake_ms = self._session = 0
         self._shutdown: MachineStops | None = None
         self._shutdown_ms = 0
-        """When it began, or the last order of a handover arrived."""
+        """When the shutdown began, or the last order of a handover arrived."""
 
     def _now_ms(self) -> int:
         return self._context.now_ns() // NS_PER_MS

@@ -1,4 +1,4 @@
-"""PoolKeeper: does everything with the data of one pool on this host, one thing after the other."""
+"""PoolKeeper: performs all operations on the data of one pool on this host, one at a time."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class PoolKeeper(Actor):
         self._status = self._reported = PoolStatus(stack=stack)
         self._contents = PoolContents()
         self._current_ms: dict[SnapshotId, int] = {}
-        """From the last receiver, because a host that is about to become the source has none."""
+        """Taken over from the last receiver, because a host that is about to become the source has no receiver."""
         self._sender: SnapshotSender | None = None
         self._receiver: SnapshotReceiver | None = None
         self._timers: dict[type, Timer] = {}
@@ -88,7 +88,7 @@ class PoolKeeper(Actor):
         self._report_status()
 
     def _read_programs(self) -> bool:
-        """Returns whether one of them has more to say."""
+        """Read from the programs of the transfers, and return whether one of them has more to deliver."""
         if self._sender is not None:
             return self._sender.send_more()
         return self._receiver is not None and self._receiver.finish_transfer()
@@ -111,7 +111,7 @@ class PoolKeeper(Actor):
         self._schedule(_Round(), 0.0)
 
     def _end_transfers(self) -> None:
-        """The sender stays, because it knows what the next source has."""
+        """End all transfers. The sender is kept, because it knows what the next source has."""
         if (part := self._receiver or self._sender) is not None:
             part.close()
         self._receiver = None

@@ -16,11 +16,11 @@ from .roles import list_snapshots
 from .sending import FAILURES, READ_S, SILENCE_S
 
 MAX_FAILURES = 6
-"""After so many transfers have failed in a row, the base may be the cause, so one copies everything."""
+"""After this many failed transfers in a row, the base may be the cause, so the next transfer copies everything."""
 
 
 class SnapshotReceiver:
-    """Part of a PoolKeeper, for one epoch."""
+    """The part of a PoolKeeper that receives snapshots, for one epoch."""
 
     def __init__(self, context: Context, pools: RuntimePools, stack: str, contents: PoolContents) -> None:
         self._context, self._pools, self._stack = context, pools, stack
@@ -37,7 +37,8 @@ class SnapshotReceiver:
         self._progress: tuple[int, int | None] = 0, None
 
     def measure_progress(self) -> tuple[int, int | None]:
-        """Return the MiB that have arrived, and that are expected. Each change is reported, so it takes a second."""
+        """Return how many MiB have arrived, and how many are expected. Each change is reported, so the values only
+        change once a second."""
         now_ns = self._context.now_ns()
         if self._program is None or self._offer is None:
             self._progress, self._measured_ns = (0, None), now_ns
@@ -66,7 +67,7 @@ class SnapshotReceiver:
         self._bytes, self._measured_ns = 0, self._context.now_ns()
 
     def take_chunk(self, chunk: VolumeChunk) -> None:
-        """A chunk that follows a lost one is sent again together with it."""
+        """Write a chunk. If an earlier chunk was lost, this one is ignored, and both are sent again."""
         if self._offer is not None and self._offer.session == chunk.session:
             with self._answering():
                 if self._program is not None and chunk.number == self._taken:
@@ -84,7 +85,7 @@ class SnapshotReceiver:
                 self.problem, self._failures = "", 0
                 self.contents = self._pools.open(self._stack)
                 # The base stays, in case the source does not learn of its successor.
-                older = [str(one) for one in list_snapshots(self.contents)[:-1] if one != self._base]
+                older = [str(snapshot) for snapshot in list_snapshots(self.contents)[:-1] if snapshot != self._base]
                 if older:
                     self._pools.delete_snapshots(self._stack, tuple(older))
         return self._program is not None

@@ -33,7 +33,11 @@ def assume_role(pools: RuntimePools, order: PoolOrder, copied: SnapshotId | None
             raise EngineRefused(f"the pool of {name} has lost its data")
         pools.activate(name, order.epoch, str(own[-1]))
     elif not is_source and contents.epoch is not None:
-        last = [one for one in own if one.epoch == contents.epoch and 0 < order.handed_over <= one.revision]
+        last = [
+            snapshot
+            for snapshot in own
+            if snapshot.epoch == contents.epoch and 0 < order.handed_over <= snapshot.revision
+        ]
         copied = max(last, default=copied)
         pools.deactivate(name, kept_suffix(contents.epoch), str(copied) if copied in own else "")
     return pools.open(name)

@@ -23,7 +23,7 @@ FAILURES = EngineAway, EngineConflict, EngineRefused
 
 
 class _Transfer:
-    """One snapshot on its way to the keeper `to`. There is no program until that has chosen a base."""
+    """One snapshot on its way to the keeper `to`. There is no program until the keeper has chosen a base."""
 
     def __init__(self, to: str, offer: OfferSnapshot, now_ns: int) -> None:
         self.to, self.offer, self.heard_ns = to, offer, now_ns
@@ -37,7 +37,7 @@ class _Transfer:
 
 
 class SnapshotSender:
-    """Part of a PoolKeeper, for one epoch. Targets are given by their hosts."""
+    """The part of a PoolKeeper that sends snapshots, for one epoch. Targets are given by their hosts."""
 
     def __init__(self, context: Context, pools: RuntimePools, stack: str, contents: PoolContents) -> None:
         self._context, self._pools, self._stack = context, pools, stack
@@ -65,7 +65,9 @@ class SnapshotSender:
         """Offer a current snapshot to all targets that are not busy with an earlier one."""
         self._snapshots, self._used_mib = list_snapshots(contents), contents.used_mib
         self._problems = {host: problem for host, problem in self._problems.items() if host in order.targets}
-        for host in [host for host, one in self._transfers.items() if host not in order.targets or not one.program]:
+        for host in [
+            host for host, transfer in self._transfers.items() if host not in order.targets or not transfer.program
+        ]:
             self._end_transfer(host)
         if order.is_suspended or not order.volumes:
             return
@@ -77,11 +79,12 @@ class SnapshotSender:
                 self._offer_newest(host)
 
     def _provide_snapshot(self, order: PoolOrder) -> None:
-        """Take one, unless the newest is still current. Each revision gets its own, because the leader waits for it."""
+        """Take a snapshot, unless the newest is still current. Each revision gets its own, because the leader waits for
+        it."""
         now_ms = self._context.wall_ns() // NS_PER_MS
-        same = [one for one in self._snapshots if one.revision == order.revision]
+        same = [snapshot for snapshot in self._snapshots if snapshot.revision == order.revision]
         # Snapshots stay in order if the clock is set back.
-        time_ms = max([now_ms, *[self._current_ms.get(one, one.time_ms) + 1 for one in same]])
+        time_ms = max([now_ms, *[self._current_ms.get(snapshot, snapshot.time_ms) + 1 for snapshot in same]])
         is_recent = same and 0 <= now_ms - same[-1].time_ms < REUSE_MS
         if not is_recent or not self._pools.is_current(self._stack, str(same[-1])):
             snapshot = SnapshotId(order.id, order.epoch, order.revision, time_ms)
@@ -115,7 +118,9 @@ class SnapshotSender:
     def take_answer(self, answer: SnapshotTaken) -> None:
         """Continue a transfer. After a problem, the next round tries again."""
         progress = answer.progress
-        host = next((host for host, one in self._transfers.items() if one.offer.session == progress.session), None)
+        host = next(
+            (host for host, transfer in self._transfers.items() if transfer.offer.session == progress.session), None
+        )
         if host is None:
             return
         transfer = self._transfers[host]
@@ -137,7 +142,7 @@ class SnapshotSender:
                 self._end_transfer(host, str(error))
 
     def send_more(self) -> bool:
-        """Read until enough is on its way. Returns whether a program has yet to deliver more."""
+        """Read and send until enough data is in flight. Returns whether a program has yet to deliver more."""
         for host, transfer in list(self._transfers.items()):
             try:
                 while transfer.program and transfer.needs_data and (frame := transfer.program.frame(READ_S)):

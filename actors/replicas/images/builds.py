@@ -9,12 +9,15 @@ from __future__ import annotations
 from ...runtimes.interface import DesiredReplica
 
 
-def may_be_built(one: DesiredReplica) -> bool:
+def may_be_built(replica: DesiredReplica) -> bool:
     """Check whether all hosts should be searched for a build with the replica's mark before the registry is asked."""
-    spec = one.spec
-    return bool(one.stack and spec.force_update) and spec.pull_policy == "missing" and "/" not in spec.image
+    spec = replica.spec
+    return bool(replica.stack and spec.force_update) and spec.pull_policy == "missing" and "/" not in spec.image
 
 
-def is_built(one: DesiredReplica) -> bool:
+def is_built(replica: DesiredReplica) -> bool:
     """Check whether the image also has the name that builds get by default, so that the registry is never asked."""
-    return may_be_built(one) and one.spec.image == f"{one.stack.lower()}-{one.service.removeprefix(f'{one.stack}_')}"
+    return (
+        may_be_built(replica)
+        and replica.spec.image == f"{replica.stack.lower()}-{replica.service.removeprefix(f'{replica.stack}_')}"
+    )

@@ -1,4 +1,4 @@
-"""The images that an engine gets from others, and those that it sends to them."""
+"""The images that an engine gets from other engines, and sends to them."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _Copy = tuple[WantedImage, Progress, Done]
 
 
 class ImageCopies:
-    """Part of `ImageSources`.
+    """The part of `ImageSources` that copies images.
 
     It gets one image of each name at a time, so the second of two replicas that need the same one finds it here.
     """
@@ -104,7 +104,8 @@ class ImageCopies:
         return None
 
     def _others(self) -> tuple[str, ...]:
-        """Whom to ask. Whoever controls a worker must not choose what runs on other hosts."""
+        """List the engines to ask for images. Whoever controls a worker must not be able to choose what runs on other
+        hosts."""
         context, name = self._context, engine_actor(self._kind)
         own = (name,) if context.name != name and context.is_alive(name) else ()
         if self._hosts is None:
@@ -141,5 +142,5 @@ class ImageCopies:
 
 
 def _mark(*parts: object) -> str:
-    """The same name for the same parts, and another one after a restart."""
+    """Derive a name from these parts. Equal parts give the same name, but a different one after a restart."""
     return sha256(repr(parts).encode()).hexdigest()[:16]

@@ -1,4 +1,4 @@
-"""The images of an Engine: pulls those that its replicas need, and removes the others."""
+"""The images of an Engine: pulls what its replicas need, and removes the rest."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ from .uploads import ImageUploads
 
 
 class EngineImages:
-    """Part of an Engine. `has_room` says whether its disks can take images that no replica needs yet."""
+    """The part of an Engine that manages images. `has_room` says whether its disks can take images that no replica
+    needs yet."""
 
     def __init__(
         self,
@@ -93,7 +94,7 @@ class EngineImages:
         self.newest.want([(node.cluster, lookup) for node in assignments for lookup in node.lookups])
 
     def listed(self, listing: Listing) -> None:
-        """Look for newer images, and pull those of versions that may run here soon."""
+        """Look for newer images, and pull the images of versions that may run here soon."""
         self.newest.ask()
         if self.sources.copies.has_other_engines:
             self._inventory.examine_images()
@@ -106,7 +107,8 @@ class EngineImages:
                 self.keeper.has(spare)
 
     def _list_awaited(self) -> set[str]:
-        """List the images whose downloads continue. That of a spare image yields to all others, and to a full disk."""
+        """List the images whose downloads continue. The download of a spare image yields to all others, and to a full
+        disk."""
         table = self._table
         replicas = *table.wanted.values(), *table.upcoming()
         awaited = {replica.image or replica.kept_image or replica.spec.image for replica in replicas}
@@ -172,7 +174,7 @@ class EngineImages:
         return [*self._table.wanted.values(), *self._table.upcoming(), *self._table.spares()]
 
     def _refuse(self, reason: str, concerns: Callable[[DesiredReplica], bool]) -> None:
-        """Refuse the replicas that wait for an image. Those that are running continue."""
+        """Refuse the replicas that wait for an image. Running replicas continue."""
         for key, replica in self._table.wanted.items():
             if not self._table.tracked[key].has_run and concerns(replica):
                 self._table.tracked[key].refusal = reason

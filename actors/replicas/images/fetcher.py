@@ -38,7 +38,7 @@ class FetchStatus(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _FoundImage(msgspec.Struct, frozen=True, kw_only=True):
-    """`engine` is the actor to ask for it."""
+    """An image that another engine has. `engine` is the actor to ask for it."""
 
     engine: str
     id: str
@@ -116,9 +116,9 @@ class ImageFetcher(VolumeReceiver):
     def _note(self, answer: NodeAnswer) -> None:
         """Remember where the image is."""
         _, at, host = self._others[answer.ref].partition("@")
-        for one in msgspec.convert(answer.value or [], list[_FoundImage]):
-            if self._wanted.mark in (0, one.mark):
-                self._found.append(msgspec.structs.replace(one, engine=f"{one.engine}{at}{host}"))
+        for image in msgspec.convert(answer.value or [], list[_FoundImage]):
+            if self._wanted.mark in (0, image.mark):
+                self._found.append(msgspec.structs.replace(image, engine=f"{image.engine}{at}{host}"))
 
     def _choose(self) -> None:
         """Begin with one of the engines that have the newest image."""
@@ -149,7 +149,7 @@ class ImageFetcher(VolumeReceiver):
             self._end()
             return
         if not self._wanted.pinned:  # Otherwise, all have the same image, even if their stores have other IDs for it.
-            self._found = [one for one in self._found if one.id == newest.id]
+            self._found = [image for image in self._found if image.id == newest.id]
         self.context.random.shuffle(self._found)  # So that several hosts do not ask the same one.
         if here:
             self._end(here)
@@ -158,8 +158,8 @@ class ImageFetcher(VolumeReceiver):
             self._try_next()
 
     def _id_here(self, id: str) -> str:
-        """The ID that this image has here, or nothing if the engine does not have it. A service whose image is not
-        pinned yet gets the ID from the other machine."""
+        """Return the ID that this image has here, or an empty string if the engine lacks it. A service whose image is
+        not pinned yet gets the ID from the other machine."""
         found = self._runtime.images.find(id, "")
         if not self._wanted.pinned:
             return "" if found is None else id
@@ -211,7 +211,8 @@ class ImageFetcher(VolumeReceiver):
             self._end(self._id_here(self._source.id))
 
     def _fail(self, problem: str) -> None:
-        """Try another engine. After a copy that left layers out, which may have been removed since, copy all."""
+        """Try another engine. If the failed copy left layers out, which may have been removed since, copy all layers
+        this time."""
         assert self._source is not None
         if self._shared_layers and self._session:
             self._shared_layers = 0
@@ -225,7 +226,8 @@ class ImageFetcher(VolumeReceiver):
         self._try_next()
 
     def _end(self, image: str = "") -> None:
-        """After a success, the sender ends this actor, as it may not know yet that everything has arrived."""
+        """Report the result. After a success, it is the sender that ends this actor, because it may not know yet that
+        everything has arrived."""
         self._is_over = True
         self._tell(has_ended=True, image=image, problem="" if image else self._problem)
         if not image:
@@ -243,5 +245,6 @@ def _explain_other_platform(platform: str) -> str:
 
 
 def _is_from(source: _FoundImage, request: ReceiveVolume) -> bool:
-    """Other hosts could send something else."""
+    """Check that a request comes from the chosen source and is for the chosen image. Other hosts could send something
+    else."""
     return request.name == source.id and request.reply_to.partition("@")[2] == source.engine.partition("@")[2]

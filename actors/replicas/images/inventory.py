@@ -19,7 +19,7 @@ CHECK_S = 60.0
 
 
 class ImageInventory:
-    """Part of `EngineImages`."""
+    """The part of `EngineImages` that keeps track of local images."""
 
     def __init__(
         self,

@@ -28,7 +28,8 @@ Pull = Callable[[ServiceSpec, DesiredReplica, Callable[[CallResult[str]], None]]
 
 
 class ImageKeeper:
-    """`pull` has an engine pull an image for a replica. `refuse` receives the reason if replicas can never start."""
+    """Keeps the images of an engine. `pull` has the engine pull an image for a replica. `refuse` receives the reason if
+    replicas can never start."""
 
     def __init__(
         self,
@@ -41,9 +42,10 @@ class ImageKeeper:
         self._now_ns = now_ns
         self._pauses = PullPauses()
         self._is_here: dict[str, bool] = {}
-        """By image. False while it is being pulled."""
+        """Whether each image is here. False while it is being pulled."""
         self._names_here: dict[str, str] = {}
-        """For images without a registry: the ID on this machine, by the pinned one, which another machine has."""
+        """For images without a registry: maps the pinned ID, which comes from another machine, to the ID on this
+        machine."""
         self._pins: dict[Version, str | None] = {}
         """Pinned images that are not in the log yet. None while the engine is being asked."""
         self._used: dict[str, int] = {}
@@ -111,7 +113,7 @@ class ImageKeeper:
         """Check whether a replica's pinned image is on this machine. If not, it is pulled.
 
         An image that no registry has was built or imported on each machine, which may have another ID for it. It is
-        then found by its name. If the engine cannot tell that no registry has it, `pull_policy: never` does.
+        then found by its name. If the engine cannot tell that no registry has it, `pull_policy: never` says so.
         """
         if replica.kind != "container" or replica.image in self._is_here:
             return replica.kind != "container" or self._is_here[replica.image]

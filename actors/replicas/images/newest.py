@@ -30,7 +30,7 @@ class NewestImages:
 
     def want(self, asked: Iterable[tuple[str, ImageLookup]]) -> None:
         """Set the questions, each with its cluster."""
-        self._asked = {(cluster, one.template.service, one.index): one for cluster, one in asked}
+        self._asked = {(cluster, lookup.template.service, lookup.index): lookup for cluster, lookup in asked}
         self._answers = {key: answer for key, answer in self._answers.items() if key in self._asked}
 
     def ask(self) -> None:
@@ -90,4 +90,4 @@ class NewestImages:
         return done
 
     def answers(self, cluster: str) -> tuple[ImageAnswer, ...]:
-        return tuple([one for key, one in self._answers.items() if one is not None and key[0] == cluster])
+        return tuple([answer for key, answer in self._answers.items() if answer is not None and key[0] == cluster])

@@ -1,5 +1,5 @@
-"""Pauses between attempts to pull an image that was refused. Registries limit the number of requests, and count those
-that they refuse: Docker Hub allows 100 in six hours."""
+"""Pauses between attempts to pull an image that was refused. Registries limit the number of requests, and count refused
+ones, too: Docker Hub allows 100 in six hours."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from ...system.backoff import Backoff
 
 BACKOFF = Backoff(first_s=(1.0, 15.0), longest_s=1_800.0)
 MAX_CHEAP_PAUSE_S = 30.0
-"""For attempts that have neither asked a registry nor copied anything. A host with the image may return soon."""
+"""The longest pause after attempts that have neither asked a registry nor copied anything. A host with the image may
+return soon."""
 FINAL = 3
 """After this many refusals, an update fails."""
 
@@ -43,12 +44,12 @@ class PullPauses:
         self._refusals: dict[str, Refusal] = {}
 
     def refusal(self, image: str, attempt: Attempt, now_ns: int) -> Refusal | None:
-        """Why the image must not be requested now for this attempt. None if it may."""
+        """Return why the image must not be requested now for this attempt, or None if it may be."""
         found = self._refusals.get(image)
         return None if found is None or found.backoff.is_due(now_ns) or attempt not in found.attempts else found
 
     def last(self, image: str, attempt: Attempt) -> Refusal | None:
-        """The last refusal for this attempt, unless the image was pulled since."""
+        """Return the last refusal for this attempt, unless the image was pulled since."""
         found = self._refusals.get(image)
         return found if found is not None and attempt in found.attempts else None
 
@@ -58,7 +59,7 @@ class PullPauses:
         before = self._refusals.get(image)
         longest_s = MAX_CHEAP_PAUSE_S if is_cheap else BACKOFF.longest_s
         backoff = msgspec.structs.replace(BACKOFF if before is None else before.backoff, longest_s=longest_s)
-        attempts = () if before is None else tuple([one for one in before.attempts if one != attempt])
+        attempts = () if before is None else tuple([earlier for earlier in before.attempts if earlier != attempt])
         self._refusals[image] = Refusal(
             reason=reason,
             is_gone=is_gone,
@@ -71,5 +72,7 @@ class PullPauses:
         self._refusals.pop(image, None)
 
     def forget(self, before_ns: int) -> None:
-        """Nobody has asked for these images since that time."""
-        self._refusals = {image: one for image, one in self._refusals.items() if one.backoff.retry_ns >= before_ns}
+        """Forget the images that nobody has asked for since that time."""
+        self._refusals = {
+            image: refusal for image, refusal in self._refusals.items() if refusal.backoff.retry_ns >= before_ns
+        }

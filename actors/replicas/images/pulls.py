@@ -20,7 +20,7 @@ from ..engine_messages import CallResult, CallRuntime, PullControl, PullReport
 
 MAX_NEW_CALLS = 4
 MAX_CALLS = 64
-"""Including those that are downloading."""
+"""The limit for all calls, including downloads."""
 TICK_S = 0.5
 """A call that lasts from one tick to the next counts as a download."""
 GRACE_TICKS = 6
@@ -65,7 +65,8 @@ class _Tick(Message, frozen=True, kw_only=True, gc=False):
 
 
 class Pulls:
-    """Part of `EngineImages`. `list_awaited` returns the images that anybody waits for, as requests name them."""
+    """The part of `EngineImages` that runs pulls. `list_awaited` returns the images that anybody waits for, as requests
+    name them."""
 
     def __init__(
         self, context: Context, spawn_worker: Callable[[str], None], list_awaited: Callable[[], Container[str]]
@@ -138,7 +139,8 @@ class Pulls:
             pull.control.is_cancelled = pull.unwanted_ticks > GRACE_TICKS
 
     def _finish(self, result: CallResult[str]) -> None:
-        """Answer all who have asked the same. The others get their own call, which finds the image here."""
+        """Answer all requests that have asked the same question. The others get their own call, which finds the image
+        here."""
         image = next((image for image, pull in self._pulls.items() if pull.ref == result.ref), None)
         if image is None:
             return

@@ -22,7 +22,7 @@ class ImageSender(VolumeSender):
         return VolumeSettings(), self._runtime.images.send(self._name, self._shared_layers)
 
     def _report(self, *, has_ended: bool = False, problem: str = "", is_interrupted: bool = False) -> None:
-        """The other end counts what arrives."""
+        """Stop once the copy has ended. Progress is not reported, because the receiving end counts what arrives."""
         if has_ended:
             self._problem = problem
             self.context.stop()

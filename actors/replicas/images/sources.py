@@ -31,7 +31,7 @@ Done = Callable[[CallResult[str]], None]
 
 
 class ImageSources:
-    """Part of `EngineImages`."""
+    """The part of `EngineImages` that decides where an image comes from."""
 
     def __init__(
         self,
@@ -48,7 +48,7 @@ class ImageSources:
         self._refresh = refresh
         self.copies = ImageCopies(kind, runtime, context, calls)
         self.progress: dict[str, PullProgress] = {}
-        """Of current pulls, by the name or pinned name with which they were requested."""
+        """The progress of current pulls, by the name or pinned name with which they were requested."""
         self.with_volumes: dict[tuple[str, str, int], tuple[str, ...]] = {}
         """The paths of the volumes that images declare, by (cluster, service, version)."""
 
@@ -84,7 +84,7 @@ class ImageSources:
 
         def pulled(result: CallResult[str]) -> None:
             self.progress.pop(spec.image, None)
-            # A pinned image is never replaced by another one with its name, and `always` means that of the registry.
+            # A pinned image is never replaced by another one with its name, and `always` means the registry's image.
             is_meant = spec.image == replica.image or not (replica.image or spec.pull_policy == "always")
             if result.problem not in ("refused", "gone") or not is_meant:
                 ended(result)

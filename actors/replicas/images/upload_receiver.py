@@ -32,7 +32,7 @@ class _Look(Message, frozen=True, kw_only=True, gc=False):
 
 
 class UploadReceiver(Actor):
-    """Adds an image for the actor `engine`. The layers that are not sent are those of the image `base`."""
+    """Adds an image for the actor `engine`. The layers that are not sent come from the image `base`."""
 
     dedicated_thread = True
     may_be_abandoned = True
@@ -77,11 +77,11 @@ class UploadReceiver(Actor):
         exception_value: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        """The engine stops waiting for the image, also after a bug."""
+        """Stop the engine from waiting for the image, even after a bug."""
         self.on_stop()
 
     def _answer(self, part: UploadPart) -> None:
-        """A part that is repeated, or too early, only gets the answer."""
+        """Write a part, and answer. A part that is repeated, or arrives too early, is only answered."""
         if self._problem is None and self._state in ("receiving", "loading") and part.number == self._parts:
             try:
                 self._take(part.data)

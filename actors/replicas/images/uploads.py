@@ -27,11 +27,11 @@ from .keeper import ImageKeeper
 from .upload_receiver import StopUpload, UploadEnded, UploadReceiver
 
 MAX_RECEIVERS = 16
-"""Each needs two threads and about 10 MiB."""
+"""A limit, because each receiver needs two threads and about 10 MiB."""
 MAX_RECEIVERS_OF_STACK = 3
-"""A further upload replaces the oldest, whose client has usually gone."""
+"""Beyond this limit, a further upload replaces the oldest, whose client has usually gone."""
 MAX_UNDEPLOYED = 100
-"""For tokens that deploy single stacks. These images together can have MAX_UPLOAD_BYTES."""
+"""How many undeployed images a token for a single stack may upload. Together, they can have MAX_UPLOAD_BYTES."""
 SPARE_MIB = 256
 """What an administrator's upload leaves free. A token's upload must not make the disk nearly full."""
 
@@ -45,7 +45,7 @@ class _Upload(msgspec.Struct):
 
 
 class ImageUploads:
-    """Part of `EngineImages`."""
+    """The part of `EngineImages` that accepts uploads."""
 
     def __init__(
         self, context: Context, runtime: Runtime | SimulatedEngine, calls: RuntimeCalls, keeper: ImageKeeper
@@ -55,9 +55,9 @@ class ImageUploads:
         self._calls = calls
         self._keeper = keeper
         self._receivers: dict[str, _Upload] = {}
-        """By name, oldest first."""
+        """The uploads by the name of their receiver, oldest first."""
         self._undeployed: dict[str, _Upload] = {}
-        """By image."""
+        """The uploads that no service uses yet, by image."""
 
     def receive(self, message: SurveyImage | OpenUpload | UploadPart | UploadEnded) -> None:
         """Handle a message according to its class."""

@@ -43,8 +43,8 @@ class _Attempt(NamedTuple):
 
 
 class BackupJobs:
-    """The attempts that workers are making. One that the leader no longer lists is cancelled, and lasts until it has
-    noticed that."""
+    """The attempts that workers are making. An attempt that the leader no longer lists is cancelled, and lasts until it
+    has noticed that."""
 
     def __init__(self, calls: RuntimeCalls, storage: EngineStorage) -> None:
         self._calls = calls
@@ -118,36 +118,41 @@ class BackupJobs:
         return True
 
     def cancel_others(self, wanted: Collection[JobKey]) -> None:
-        """Cancel all attempts but those of these jobs."""
-        for one in self._attempts:
-            if one.key not in wanted:
-                one.task.control.is_cancelled = True
+        """Cancel all attempts that do not belong to these jobs."""
+        for attempt in self._attempts:
+            if attempt.key not in wanted:
+                attempt.task.control.is_cancelled = True
 
     def stuck(self, key: JobKey) -> str:
-        """What is taking too long in the attempt of this job."""
-        return next((one.task.control.stuck for one in self._attempts if one.key == key), "")
+        """Say what is taking too long in the attempt of this job."""
+        return next((attempt.task.control.stuck for attempt in self._attempts if attempt.key == key), "")
 
     def kind_of(self, cluster: str, volume: str) -> str:
-        """What is being done with the data of a volume. Empty if nothing is."""
-        using = [one for one in self._attempts if one.uses_data and (one.cluster, one.job.volume) == (cluster, volume)]
+        """Say what is being done with the data of a volume. Empty if nothing is."""
+        using = [
+            attempt
+            for attempt in self._attempts
+            if attempt.uses_data and (attempt.cluster, attempt.job.volume) == (cluster, volume)
+        ]
         return using[0].task.kind if using else ""
 
     def pauses(self, cluster: str, volumes: Collection[str]) -> Pauses:
-        """How often the replicas with these volumes have been paused so far."""
+        """Count how often the replicas with these volumes have been paused so far."""
         found = [self._pauses[cluster, volume] for volume in volumes if (cluster, volume) in self._pauses]
-        return Pauses(sum(one.begun for one in found), sum(one.ended for one in found))
+        return Pauses(sum(pauses.begun for pauses in found), sum(pauses.ended for pauses in found))
 
     def __bool__(self) -> bool:
         """Whether this engine has had any job."""
         return bool(self._pauses)
 
 
-def _conflicts(one: _Attempt, other: _Attempt) -> bool:
-    """The leader does not know of attempts that it has given up, nor of those of other clusters."""
-    is_same_volume = (one.cluster, one.job.volume) == (other.cluster, other.job.volume)
-    is_same_repository = one.task.settings.to == other.task.settings.to
-    return (is_same_volume and one.uses_data and other.uses_data) or (
-        is_same_repository and one.takes_turns and other.takes_turns
+def _conflicts(attempt: _Attempt, other: _Attempt) -> bool:
+    """Check whether two attempts cannot run at once. The leader cannot prevent that alone: it knows neither the
+    attempts that it has given up, nor the attempts of other clusters."""
+    is_same_volume = (attempt.cluster, attempt.job.volume) == (other.cluster, other.job.volume)
+    is_same_repository = attempt.task.settings.to == other.task.settings.to
+    return (is_same_volume and attempt.uses_data and other.uses_data) or (
+        is_same_repository and attempt.takes_turns and other.takes_turns
     )
 
 

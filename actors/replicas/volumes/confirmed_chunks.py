@@ -1,7 +1,8 @@
 """The chunks of a copy that were sent, and not confirmed yet.
 
 The connection between hosts loses messages while it is interrupted, so they are sent again. It also carries the
-heartbeats of Raft, which must not wait for long, so only as much is on its way as passes within a moment.
+heartbeats of Raft, which must not wait for long, so the data in flight is limited to what the connection carries in a
+moment.
 """
 
 from __future__ import annotations
@@ -15,13 +16,13 @@ _AGAIN_NS = 3 * NS_PER_S
 
 
 class ConfirmedChunks:
-    """`taken` chunks were confirmed since the copy began."""
+    """The chunks in flight. `taken` counts the chunks that were confirmed since the copy began."""
 
     def __init__(self, session: int) -> None:
         self.taken = 0
         self._session = session
         self._waiting: dict[int, tuple[int, VolumeChunk]] = {}
-        """By number, with the time when they were sent."""
+        """The unconfirmed chunks by number, with the time when they were sent."""
         self._most = _FEWEST
 
     @property
@@ -30,14 +31,14 @@ class ConfirmedChunks:
         return len(self._waiting) >= self._most
 
     def next(self, data: bytes, now_ns: int) -> VolumeChunk:
-        """The next message to send."""
+        """Wrap data in the next chunk, and remember that until it is confirmed."""
         number = self.taken + len(self._waiting)
         chunk = VolumeChunk(session=self._session, number=number, data=data)
         self._waiting[number] = now_ns, chunk
         return chunk
 
     def confirm(self, message: ChunksTaken, now_ns: int) -> int:
-        """The number of bytes that have arrived."""
+        """Record a confirmation, and return the number of bytes that have arrived."""
         arrived = 0
         while self.taken < message.taken and self.taken in self._waiting:
             sent_ns, chunk = self._waiting.pop(self.taken)
@@ -50,7 +51,7 @@ class ConfirmedChunks:
         return arrived
 
     def again(self, now_ns: int) -> tuple[VolumeChunk, ...]:
-        """What was probably lost."""
+        """Return the chunks that were probably lost, and have to be sent again."""
         if not self._waiting or now_ns - min(sent_ns for sent_ns, _ in self._waiting.values()) < _AGAIN_NS:
             return ()
         self._waiting = {number: (now_ns, chunk) for number, (_, chunk) in self._waiting.items()}

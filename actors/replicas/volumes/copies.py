@@ -19,7 +19,7 @@ JobKey = tuple[str, int, str]
 
 
 class VolumeCopies:
-    """Part of `EngineVolumes`."""
+    """The part of `EngineVolumes` that sends and receives copies."""
 
     def __init__(self, kind: Kind, runtime: Runtime | SimulatedEngine, context: Context) -> None:
         self._kind = kind
@@ -33,7 +33,8 @@ class VolumeCopies:
         several volumes."""
         context = self._context
         mark = sha256(f"{cluster}/{job.id}/{job.volume}/{name}".encode()).hexdigest()[:16]
-        sender, place = f"volume-sender/{mark}", f"@{job.to_host}" if job.to_host else ""
+        sender = f"volume-sender/{mark}"
+        place = f"@{job.to_host}" if job.to_host else ""
         self._done[sender] = (cluster, job.id, job.volume), done
         if not context.is_alive(sender):
             target = CopyTarget(
@@ -63,8 +64,8 @@ class VolumeCopies:
                 self._context.stop(sender)
 
     def receive(self, request: ReceiveVolume, *, is_used: bool) -> None:
-        """Another engine, of this host or another one, sends a volume. A host that was cut off may still do so when
-        replicas already run with the copy."""
+        """Handle a volume that another engine sends, from this host or another one. A host that was cut off may still
+        be sending when replicas already run with the copy."""
         context = self._context
         if is_used:
             if context.is_alive(request.receiver):

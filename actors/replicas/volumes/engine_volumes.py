@@ -32,7 +32,7 @@ from .storage import EngineStorage
 
 
 class EngineVolumes:
-    """Part of an Engine. A new message about volumes needs only a case in `receive`."""
+    """The part of an Engine that manages volumes. A new message about volumes needs only a case in `receive`."""
 
     def __init__(
         self,

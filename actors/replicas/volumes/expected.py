@@ -21,7 +21,7 @@ from .storage import VOLUMES_S, EngineStorage
 
 
 class ExpectedVolumes:
-    """Carries out the jobs `expect`."""
+    """Carries out the jobs of the kind `expect`."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class ExpectedVolumes:
         self._send_reports = report
         self._storage = storage
         self._jobs: dict[tuple[str, str], VolumeJob] = {}
-        """By cluster and volume."""
+        """The jobs by cluster and volume."""
         self._directories: dict[VolumeJob, DirectoryState | None] = {}
         self._directories_ns = 0
         self._is_checked: dict[tuple[ReplicaKey, str], bool] = {}

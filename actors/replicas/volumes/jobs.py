@@ -25,7 +25,7 @@ AGAIN_S = 5.0
 EXAMINE_S = 5.0
 """The interval at which a directory is examined while the leader looks for its data."""
 REPOSITORY_AGAIN_S = 30.0
-"""The same for backups to a repository that another program is using."""
+"""The delay after which a backup is tried again if another program is using its repository."""
 STUCK_S = 60.0
 """After this time, a job that has to be repeated is reported as stuck."""
 
@@ -41,9 +41,9 @@ class _Work(msgspec.Struct, kw_only=True, eq=False):
     """Why attempts have had to be repeated for a long time."""
     again_ns: int = 0
     names: tuple[str, ...] = ()
-    """Of the volumes to copy, in the engine."""
+    """The engine's names of the volumes to copy."""
     copies: dict[str, CopyStatus] = {}
-    """By sender."""
+    """The status of each copy, by its sender."""
 
 
 class VolumeJobs:
@@ -80,7 +80,7 @@ class VolumeJobs:
         self._copies.keep([key for key, job in newest.items() if job.kind == "copy"])
 
     def go_on(self) -> None:
-        """Begin or repeat what is due. The engine responds."""
+        """Begin or repeat what is due. This is called while the engine responds."""
         for key, work in tuple(self._work.items()):
             cluster = key[0]
             if work.is_busy and work.job.backup is not None:
@@ -143,7 +143,7 @@ class VolumeJobs:
                 work.is_busy = False
 
     def _copy(self, cluster: str, work: _Work) -> None:
-        """This is repeated, because the copy may have crashed."""
+        """Begin or continue a copy. This is called repeatedly, because the copy may have crashed."""
         volume = work.job.volume
 
         def done(status: CopyStatus) -> None:
@@ -161,7 +161,8 @@ class VolumeJobs:
                 self._storage.find_writers(names, lambda result: checked(names, result))
 
         def checked(names: tuple[str, ...], result: CallResult[tuple[VolumeWriter, ...]]) -> None:
-            """The leader only stops the replicas of its cluster. What others write would stay behind."""
+            """Continue once the writers are known. The leader only stops its own cluster's replicas, and what others
+            write would be left behind."""
             work.is_busy = False
             others = [writer for writer in result.value or () if writer.key is None or writer.key.cluster != cluster]
             if others:
@@ -177,23 +178,23 @@ class VolumeJobs:
             self._copies.send(cluster, work.job, name, done)
 
     def _note_copies(self, work: _Work) -> None:
-        """The job has ended once all copies have, or one has failed."""
+        """Sum up the statuses of a job's copies. The job has ended once all copies have, or one has failed."""
         copies = [*work.copies.values()]
-        totals = [one.total_mib for one in copies if one.total_mib is not None]
+        totals = [copy.total_mib for copy in copies if copy.total_mib is not None]
         work.status = msgspec.structs.replace(
             work.status,
-            done_mib=sum([one.done_mib for one in copies]),
+            done_mib=sum([copy.done_mib for copy in copies]),
             total_mib=sum(totals) if len(totals) == len(work.names) else None,
-            is_interrupted=any(one.is_interrupted for one in copies),
+            is_interrupted=any(copy.is_interrupted for copy in copies),
         )
-        problem = next((one.problem for one in copies if one.problem), "")
-        are_complete = len(copies) == len(work.names) and all(one.has_ended for one in copies)
+        problem = next((copy.problem for copy in copies if copy.problem), "")
+        are_complete = len(copies) == len(work.names) and all(copy.has_ended for copy in copies)
         self._note(work, problem=problem, has_ended=bool(problem) or work.status.is_interrupted or are_complete)
         self._changed()
 
     def receive(self, request: ReceiveVolume) -> None:
-        """Another engine sends a volume. It may only write into a directory once the leader has said so, and repeats
-        its request until then."""
+        """Handle a volume that another engine sends. That engine may only write into a directory once the leader has
+        said so, and repeats its request until then."""
         if is_directory(request.name):
             work = self._work.get((request.cluster, request.job, request.name))
             if work is None or work.job.kind != "receive" or request.volume != request.name:
@@ -202,13 +203,17 @@ class VolumeJobs:
 
     def _is_wanted(self, cluster: str, volume: str) -> bool:
         """Whether a replica uses the volume, or will create it."""
-        return any(volume in volumes_of_replica(one) for one in self._wanted() if one.key.cluster == cluster)
+        return any(
+            volume in volumes_of_replica(replica) for replica in self._wanted() if replica.key.cluster == cluster
+        )
 
-    def are_replacing(self, one: DesiredReplica) -> bool:
+    def are_replacing(self, replica: DesiredReplica) -> bool:
         """Whether the data of this replica is being replaced, so that it must not start."""
         if not self._backups:
             return False
-        return any(self._backups.kind_of(one.key.cluster, volume) == "restore" for volume in volumes_of_replica(one))
+        return any(
+            self._backups.kind_of(replica.key.cluster, volume) == "restore" for volume in volumes_of_replica(replica)
+        )
 
     def _note(self, work: _Work, *, problem: str, has_ended: bool) -> None:
         status = msgspec.structs.replace(work.status, problem=problem, has_ended=has_ended)
@@ -217,19 +222,21 @@ class VolumeJobs:
             self._changed()
 
     def statuses(self, assigned: RunReplicas) -> tuple[VolumeJobStatus, ...]:
-        """Those of the jobs of a node."""
+        """Return the statuses of a node's jobs."""
         found = [self._work.get((assigned.cluster, job.id, job.volume)) for job in assigned.jobs]
         return tuple([work.status for work in found if work is not None and work.job.kind != "receive"])
 
 
-def volumes_of_replica(one: DesiredReplica) -> tuple[str, ...]:
-    """As if its image declared volumes, because that may not be known yet."""
-    owner = Owner(service=one.service, stack=one.stack, has_volumes=True)
-    return of_slot(volumes_of(one.spec, owner), one.slot)
+def volumes_of_replica(replica: DesiredReplica) -> tuple[str, ...]:
+    """List the volumes of a replica. This assumes that its image declares volumes, because that may not be known
+    yet."""
+    owner = Owner(service=replica.service, stack=replica.stack, has_volumes=True)
+    return of_slot(volumes_of(replica.spec, owner), replica.slot)
 
 
 def _continue(work: _Work | None, job: VolumeJob, now_ns: int) -> _Work:
-    """Another round of a copy begins anew. The result of a backup or restore counts even if its job has changed."""
+    """Carry the work on a job over to its new version. Another round of a copy begins anew, but the result of a backup
+    or restore counts even if its job has changed."""
     if work is None or (work.job != job and job.backup is None):
         status = VolumeJobStatus(id=job.id, volume=job.volume, round=job.round, has_ended=False)
         return _Work(job=job, status=status, began_ns=now_ns)

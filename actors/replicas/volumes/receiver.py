@@ -15,7 +15,7 @@ _LOOK_S = 10.0
 
 
 def copy_mark(cluster: str, job: int) -> str:
-    """Identifies what a move has written."""
+    """Return the mark that identifies what a move has written."""
     return f"{cluster}/{job}"
 
 
@@ -28,8 +28,8 @@ class _Look(Message, frozen=True, kw_only=True, gc=False):
 
 
 class VolumeReceiver(Actor):
-    """Ends with the sender, or when that has been silent for long. What it has written stays, until the leader has it
-    removed."""
+    """Receives one volume. It ends with the sender, or when the sender has been silent for long. What it has written
+    stays until the leader has it removed."""
 
     dedicated_thread = True
     may_be_abandoned = True
@@ -96,7 +96,7 @@ class VolumeReceiver(Actor):
         return self._runtime.volumes.receive(request.name, request.settings, copy_mark(request.cluster, request.job))
 
     def _take(self, chunk: VolumeChunk, program: CopyProgram) -> None:
-        """A chunk that follows a lost one is sent again together with it."""
+        """Write a chunk. If an earlier chunk was lost, this one is ignored, and both are sent again."""
         self._heard_ns = self.context.now_ns()
         if chunk.number == self._taken:
             if chunk.data:

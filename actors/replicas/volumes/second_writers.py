@@ -27,7 +27,8 @@ class _LookForWriters(Message, frozen=True, kw_only=True, gc=False):
 
 
 class SecondWriters:
-    """Part of an Engine. It does nothing while the engine's containers do not change."""
+    """The part of an Engine that looks for second writers. It does nothing while the engine's containers do not
+    change."""
 
     def __init__(
         self,

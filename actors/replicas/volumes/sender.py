@@ -13,7 +13,7 @@ from .confirmed_chunks import ConfirmedChunks
 
 _LOOK_S = 1.0
 READ_S, PAUSE_S = 0.5, 0.02
-"""How long a program may think, and then the other messages are handled."""
+"""How long the sender waits for its program, and how long it then pauses to handle other messages."""
 SILENCE_S = 60.0
 """How long a copy waits for the other host."""
 _MIB = 1 << 20
@@ -181,7 +181,8 @@ class VolumeSender(Actor):
             self._report(has_ended=True)
 
     def _send_more(self) -> None:
-        """Read until enough is on its way. While the program has nothing, other messages are handled in between."""
+        """Read and send until enough data is in flight. While the program has nothing, other messages are handled in
+        between."""
         if self._program is None or self._reading is not None:
             return
         while self._is_ready and self._rounds_read < self._rounds and not self._chunks.is_full:

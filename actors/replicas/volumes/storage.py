@@ -1,4 +1,5 @@
-"""The disks and volumes of an engine: disks that are nearly full, the volumes that exist, and those without a slot."""
+"""The disks and volumes of an engine: disks that are nearly full, the volumes that exist, and the volumes whose slot is
+gone."""
 
 from __future__ import annotations
 
@@ -38,7 +39,8 @@ MOST_VOLUMES = 1_000
 
 
 class EngineStorage:
-    """`changed` is called after other volumes were found."""
+    """The part of an Engine that watches disks and volumes. `changed` is called when the list of volumes has
+    changed."""
 
     def __init__(self, calls: RuntimeCalls, now_ns: Callable[[], int], changed: Callable[[], None]) -> None:
         self._calls = calls
@@ -47,7 +49,7 @@ class EngineStorage:
         self.full_disks: tuple[FullDisk, ...] = ()
         self._disks_ns = self._uses_ns = 0
         self._uses: dict[str, tuple[tuple[str, int], ...]] = {}
-        """Of these disks, by path."""
+        """What uses each nearly full disk, by its path."""
         self._largest_unused: tuple[tuple[str, int], ...] = ()
         self._names: tuple[str, ...] | None = None
         """The names of all named volumes. None if they are not known yet."""
@@ -135,7 +137,10 @@ class EngineStorage:
 
         def read(has_answered: bool) -> None:
             name = self.find(cluster, volume)
-            then((name,) if name else () if has_answered else None)
+            if name:
+                then((name,))
+            else:
+                then(() if has_answered else None)
 
         if is_directory(volume):
             then((volume,))
@@ -145,8 +150,8 @@ class EngineStorage:
             self._read_names(read)
 
     def remove_volume(self, cluster: str, volume: str, done: Callable[[str], None]) -> None:
-        """Remove a volume, and pass on the problem, if there was one. A volume that does not exist is none. By then,
-        the names of all others have been reported. A directory belongs to the user, and stays."""
+        """Remove a volume, and pass on the problem, if there was one. It is no problem if the volume does not exist.
+        The names of the remaining volumes are reported first. A directory belongs to the user, and stays."""
 
         def remove(names: tuple[str, ...] | None) -> None:
             if names is None:
@@ -161,7 +166,10 @@ class EngineStorage:
         def removed(result: CallResult[None]) -> None:
             def check(_: bool) -> None:
                 is_there = bool(self.find(cluster, volume))
-                done(result.reason if result.problem else "some of its files cannot be deleted" if is_there else "")
+                if result.problem:
+                    done(result.reason)
+                else:
+                    done("some of its files cannot be deleted" if is_there else "")
 
             self._read_names(check)
 

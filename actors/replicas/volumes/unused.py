@@ -1,4 +1,4 @@
-"""Decides which anonymous volumes can be removed: those of slots that no longer exist.
+"""Decides which anonymous volumes can be removed because their slots no longer exist.
 
 A slot without a replica may only be waiting for its restart, or for a node, and then needs its data. Only the log says
 whether that is the case, so the engine asks a node, which reads it linearizably.
@@ -23,11 +23,11 @@ class UnusedVolumes:
     def ask(
         self, volumes: Iterable[SlotData], here: Mapping[str, tuple[str, ...]], reply_to: str
     ) -> Iterator[tuple[str, DescribeState]]:
-        """(actor, question) for each service. `here` has the nodes of each cluster that can answer. If there are none,
-        the volumes stay."""
+        """Return an actor to ask, and a question, for each service. `here` has the nodes of each cluster that can
+        answer. If there are none, the volumes stay."""
         by_service: dict[tuple[str, str], list[SlotData]] = {}
-        for one in volumes:
-            by_service.setdefault((one.cluster, one.service), []).append(one)
+        for volume in volumes:
+            by_service.setdefault((volume.cluster, volume.service), []).append(volume)
         self._asked = {}
         for (cluster, service), found in by_service.items():
             if here.get(cluster):
@@ -38,17 +38,17 @@ class UnusedVolumes:
                 yield node, DescribeState(ref=self._last_ref, reply_to=reply_to, question=question)
 
     def answered(self, answer: NodeAnswer) -> tuple[str, ...]:
-        """The names of the volumes to remove."""
+        """Return the names of the volumes that an answer allows to remove."""
         volumes = self._asked.pop(answer.ref, ())
         if answer.error is not None or answer.is_too_new:
             return ()
         service = answer.value
         return tuple(
             [
-                one.name
-                for one in volumes
+                volume.name
+                for volume in volumes
                 if service is None
-                or service["number"] != one.number
-                or (service["slots"] is not None and one.slot not in service["slots"])
+                or service["number"] != volume.number
+                or (service["slots"] is not None and volume.slot not in service["slots"])
             ]
         )

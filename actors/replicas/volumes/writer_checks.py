@@ -36,7 +36,7 @@ from ..runtime_calls import RuntimeCalls
 
 
 class WriterChecks:
-    """Part of an Engine."""
+    """The part of an Engine that checks for other writers before each start."""
 
     def __init__(self, table: ReplicaTable, calls: RuntimeCalls) -> None:
         self._table = table
@@ -144,7 +144,8 @@ class WriterChecks:
 
 
 def _is_of_same_stack(writer: VolumeWriter, wanted: DesiredReplica) -> bool:
-    """Separate services count as one stack, because each of them names its volumes exactly."""
+    """Check whether a writer is in the replica's stack. Services without a stack count as one stack, because each of
+    them names its volumes exactly."""
     key = writer.key
     return key is not None and (key.home, key.cluster, writer.stack) == (
         wanted.key.home,
