@@ -58,7 +58,7 @@ class LiveDns:
         return {name: _look_up(name) for name in names}
 
     def exchange(self, zone: DnsZone, expected: Sequence[RecordSet], changes: Sequence[RecordSet]) -> Exchange:
-        """The credentials are passed through a pipe, so no process list contains them."""
+        """See `DnsWorld.exchange`. The credentials are passed through a pipe, so no process list contains them."""
         limit_s = READ_S + WRITE_S * len(changes)
         try:
             order = {

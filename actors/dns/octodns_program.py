@@ -27,12 +27,13 @@ def exchange_records(order: dict[str, Any]) -> dict[str, Any]:
     if not zone.records and zone.name not in getattr(provider, "zones", ()):
         return {"problem": "the provider has no such zone, or does not show its records"}
     written, problem = [], ""
-    for change in order["changes"] if _list_sets(zone) == order["expected"] else ():
-        try:
-            zone = _write_set(provider, zone, change)
-            written.append(change)
-        except Exception as error:  # Providers share no class of errors.
-            problem = problem or f"{change['name']} cannot be written: {_describe_error(error)}"
+    if _list_sets(zone) == order["expected"]:
+        for change in order["changes"]:
+            try:
+                zone = _write_set(provider, zone, change)
+                written.append(change)
+            except Exception as error:  # Providers share no class of errors.
+                problem = problem or f"{change['name']} cannot be written: {_describe_error(error)}"
     return {"records": _list_sets(zone), "written": written, "problem": problem}
 
 
@@ -70,7 +71,7 @@ def _write_set(provider: Any, zone: Any, change: dict[str, Any]) -> Any:
 
 
 def _describe_error(error: BaseException) -> str:
-    """Of a failed connection, only the first cause is readable."""
+    """Describe an error. For a failed connection, only the first cause is readable."""
     while isinstance(error, OSError) or type(error).__module__.startswith("urllib3"):
         if error.__context__ is None:
             break

@@ -24,11 +24,11 @@ _PIP_OPTIONS = ("--quiet", "--disable-pip-version-check", "--no-input", "--no-ca
 
 
 class NotInstalled(Exception):
-    """Its text says why, and what to do after a semicolon."""
+    """A provider's packages could not be installed. The message says why, and what to do after a semicolon."""
 
 
 class ProviderPackages:
-    """Any thread may use this."""
+    """The installed packages of providers. Any thread may use this."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

@@ -22,7 +22,7 @@ class RecordSet(msgspec.Struct, frozen=True, kw_only=True):
     addresses: tuple[str, ...] = ()
     ttl_s: int = TTL_S
     target: str = ""
-    """Of a CNAME."""
+    """The name to which a CNAME points."""
 
 
 class Entry(NamedTuple):
@@ -88,7 +88,8 @@ def _plan_set(record: RecordSet, ours: Collection[str], verdicts: Mapping[str, V
 
 
 def _plan_new_set(name: str, verdicts: Mapping[str, Verdict]) -> Entry:
-    """Hosts often have an IPv6 address that the internet cannot reach, so users create AAAA sets themselves."""
+    """Plan the set for a new name. It only has IPv6 addresses if there are no others: hosts often have one that the
+    internet cannot reach, so users create AAAA sets themselves."""
     record = RecordSet(name=name, type=min(map(record_type, verdicts), default="A"))
     return Entry(record, _choose_addresses(record, verdicts))
 

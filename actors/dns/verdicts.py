@@ -12,7 +12,8 @@ from typing import Literal, NamedTuple
 from .addresses import record_type
 
 DOWN_AFTER_S = 7.5
-"""Counted from the first probe that fails, which makes about ten seconds since the last good one."""
+"""How long an address has to fail before it is down. This is counted from the first probe that fails, so about ten
+seconds have passed since the last good one."""
 BACK_AFTER_S = 60.0
 Verdict = Literal["ready", "failing", "down", "returning"]
 """`failing` and `returning` are on the way between the other two, and change no record."""

@@ -11,7 +11,8 @@ _SHARE = re.compile(r"(\d+(?:\.\d+)?)%")
 
 
 def ns_of(time: str | float) -> int:
-    """The nanoseconds of `5s`, `250ms`. Numbers without a unit are seconds, for Python callers. Raises ValueError."""
+    """Convert a time such as `5s` or `250ms` to nanoseconds. Numbers without a unit are seconds, for Python callers.
+    Raises ValueError."""
     if isinstance(time, int | float):
         if not 0 <= time < math.inf:
             raise ValueError(f"{time!r} s is not a valid duration; use 0 or more")
@@ -23,7 +24,8 @@ def ns_of(time: str | float) -> int:
 
 
 def share_of(share: str | float) -> float:
-    """A fraction from 0 to 1 for `5%`. Numbers are unchanged, for Python callers. Raises ValueError."""
+    """Convert a share such as `5%` to a fraction from 0 to 1. Numbers are unchanged, for Python callers. Raises
+    ValueError."""
     value = share
     if isinstance(value, str):
         found = _SHARE.fullmatch(value.strip())

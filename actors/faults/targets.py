@@ -46,12 +46,12 @@ class Targets(ABC):
     # -- nodes
 
     def nodes_of(self, target: str | list[str]) -> list[str]:
-        """The nodes that a target currently refers to: a name, a list, or one of the words for groups."""
+        """Return the nodes that a target currently refers to: a name, a list, or one of the words for groups."""
         self.need_cluster()
         if isinstance(target, list | tuple):
             if not target:
                 raise self._refusal("the list of nodes is empty; add at least one")
-            found = [node for one in target for node in self.nodes_of(one)]
+            found = [node for part in target for node in self.nodes_of(part)]
             return list(dict.fromkeys(found))
         names = self.names()
         if target in names:
@@ -61,14 +61,15 @@ class Targets(ABC):
         return self._group(target, names)
 
     def node_of(self, target: str | list[str], what: str) -> str:
-        """The only node that a target currently refers to."""
+        """Return the only node that a target currently refers to."""
         nodes = self.nodes_of(target)
         if len(nodes) != 1:
             raise self._refusal(f"{what} one node, not {', '.join(nodes)}")
         return nodes[0]
 
     def other_than(self, sources: list[str], word: str) -> list[str]:
-        """The node for `one` or `follower`, excluding these. If they are all nodes, none is excluded."""
+        """Select the node for `one` or `follower`, excluding the `sources`. If those are all nodes, none is
+        excluded."""
         leader = self._known_leader() if word == "follower" else None
         others = [name for name in self.names() if name != leader and name not in sources]
         return [self.random.choice(others)] if others else []
@@ -95,12 +96,12 @@ class Targets(ABC):
     # -- links
 
     def pairs_of(self, links: Links) -> list[Pair]:
-        """The links that a text or a list of texts currently refers to."""
+        """Return the links that a text or a list of texts currently refers to."""
         self.need_cluster()
         if isinstance(links, list | tuple):
             if not links:
                 raise self._refusal("the list of links is empty; add at least one")
-            return list(dict.fromkeys(pair for one in links for pair in self.pairs_of(one)))
+            return list(dict.fromkeys(pair for part in links for pair in self.pairs_of(part)))
         names = self.names()
         if links == "all":
             return [(a, b) for a in names for b in names if a != b]
@@ -108,9 +109,10 @@ class Targets(ABC):
             return list(dict.fromkeys(pair for node in self.nodes_of(links) for pair in self._around(node)))
         one_way = "->" in links
         left, _, right = links.partition("->" if one_way else "-")
-        for name in () if one_way else names:  # Names can contain hyphens, too.
-            if links.startswith(f"{name}-") and links[len(name) + 1 :] in names:
-                left, right = name, links[len(name) + 1 :]
+        if not one_way:
+            for name in names:  # Names can contain hyphens, too.
+                if links.startswith(f"{name}-") and links[len(name) + 1 :] in names:
+                    left, right = name, links[len(name) + 1 :]
         source, target = left.strip(), right.strip()
         if source == target and source in ("leader", *names):
             raise self._refusal(f"a link joins two nodes, and {links!r} names one; for all links of it write {source}")
@@ -121,7 +123,7 @@ class Targets(ABC):
         return pairs if one_way else list(dict.fromkeys(p for a, b in pairs for p in ((a, b), (b, a))))
 
     def pairs_between(self, groups: str | list[list[str]]) -> tuple[list[Pair], str]:
-        """The links that a partition cuts, and its description."""
+        """Return the links that a partition cuts, and its description."""
         names = self.names()
         if isinstance(groups, str):
             if groups not in SHAPES:
@@ -162,7 +164,7 @@ class Targets(ABC):
         return _same_side(sides), f"{shape}: " + " | ".join(",".join(side) for side in sides)
 
     def _ends(self, source: str, target: str, names: list[str]) -> tuple[list[str], list[str]]:
-        """The nodes on both sides. A random node for one side is never a node of the other."""
+        """Select the nodes on both sides of a link. A random node for one side is never a node of the other."""
         drawn = [word for word in ("one", "follower") if word not in names]
         if target in drawn:
             sources = self.nodes_of(source)
@@ -184,7 +186,8 @@ def _same_side(sides: list[list[str]]) -> Callable[[str, str], bool]:
 
 
 def _ring(order: list[str]) -> Callable[[str, str], bool]:
-    """Each node reaches enough neighbours on both sides for a majority, and no two reach the same nodes."""
+    """Return a test of whether two nodes reach each other in a ring. Each node reaches enough neighbours on both sides
+    for a majority, and no two reach the same nodes."""
     place = {node: at for at, node in enumerate(order)}
     many = len(order)
     reach = max(1, (many // 2 + 1) // 2)

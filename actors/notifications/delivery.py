@@ -22,21 +22,22 @@ from urllib.request import HTTPRedirectHandler, Request, build_opener
 HIDDEN = "<hidden>"
 TIMEOUT_S = 10.0
 MOST_BYTES = 3_500
-"""Of the title and text together. apprise's limits count characters, but ntfy accepts only 4,096 bytes."""
+"""The limit for the title and text together. apprise's limits count characters, but ntfy accepts only 4,096 bytes."""
 MOST_TITLE = 250
 CHATS = ("hooks.slack.com", "discord.com", "discordapp.com", "ntfy.sh")
-"""These do not understand the JSON of Raftyard."""
+"""The hosts of chats that do not understand Raftyard's JSON."""
 INSTALL = "pip install 'raftyard[notify]' on all hosts"
 _DISCORD = re.compile(r"^https://(?:(?:ptb|canary|www)\.)?discord(?:app)?\.com/api(?:/v\d+)?/webhooks/", re.IGNORECASE)
 _MENTION = re.compile(
     r"@(?=everyone|here)|(?<!\w)@|@(?!sha256:|[a-z][\w-]*\.\w)"  # All but digests of images, and email addresses.
-    r"|!(?=channel|here|everyone|group|subteam)|<(?=users/)",  # Those of Slack and of Google Chat.
+    r"|!(?=channel|here|everyone|group|subteam)|<(?=users/)",  # The mentions of Slack and Google Chat.
     re.IGNORECASE,
 )
 
 
 def deliver(order: dict[str, Any]) -> str:
-    """Why the message did not arrive. Empty if it did, or if there is no title and it could be sent."""
+    """Send a message, and return why it did not arrive. The result is empty if it did, or if there is no title and it
+    could be sent."""
     if order["is_heartbeat"]:
         return _request(order["url"], None)
     order = order | {"url": _as_apprise_knows(order["url"])}
@@ -50,7 +51,7 @@ def deliver(order: dict[str, Any]) -> str:
 
 
 def _as_apprise_knows(url: str) -> str:
-    """Discord shows several forms of a webhook's URL, of which apprise knows one."""
+    """Convert a URL to the form that apprise knows. Discord shows several forms of a webhook's URL."""
     known, is_discord = _DISCORD.subn("https://discord.com/api/webhooks/", url)
     return re.sub(r"(?<=[?&])thread_id=", "thread=", known) if is_discord else url
 
@@ -85,7 +86,7 @@ def _with_apprise(order: dict[str, Any], *, is_web: bool) -> str:
 
 
 class _Lines(logging.Handler):
-    """Warnings say what is wrong."""
+    """Collects the warnings of apprise, which say what is wrong."""
 
     def __init__(self, lines: list[str]) -> None:
         super().__init__(logging.WARNING)
@@ -96,17 +97,19 @@ class _Lines(logging.Handler):
 
 
 def _without_mentions(text: str) -> str:
-    """Output that contains `@everyone` or `<@123>` must notify nobody in a chat. An invisible space prevents it."""
+    """Insert an invisible space into mentions, so that output with `@everyone` or `<@123>` notifies nobody in a
+    chat."""
     return _MENTION.sub("\\g<0>\u200b", text)
 
 
 def _size(text: str) -> int:
-    """In JSON, which is at least the size in characters or bytes."""
+    """Return the size of a text in JSON, which is at least its size in characters or bytes."""
     return len(json.dumps(text)) - 2
 
 
 def _fitted(text: str, room: int) -> str:
-    """Without its middle, if it is too long: it begins with the reason, and ends with the command that helps."""
+    """Cut the middle out of a text that is too long. It begins with the reason, and ends with the command that
+    helps."""
     shown, half = text, min(len(text), room) // 2
     while _size(shown) > room and half:
         shown, half = f"{text[:half]} … {text[-half:]}", half * 9 // 10
@@ -114,7 +117,7 @@ def _fitted(text: str, room: int) -> str:
 
 
 class _NoRedirects(HTTPRedirectHandler):
-    """They would turn a POST into a GET, so that the message would be lost."""
+    """Refuses redirects, which would turn a POST into a GET and so lose the message."""
 
     def redirect_request(
         self, req: Request, fp: IO[bytes], code: int, msg: str, headers: HTTPMessage, newurl: str
@@ -123,14 +126,15 @@ class _NoRedirects(HTTPRedirectHandler):
 
 
 def _post(url: str, order: dict[str, Any]) -> str:
-    """Many chats accept such JSON, too, and show its `text`."""
+    """Post a message as JSON. Many chats accept that, too, and show its `text`."""
     body = json.loads(order["json"]) | {"host": order["host"]}
     body |= {name: _without_mentions(body[name]) for name in ("title", "text") if name in body}
     return _request(url, json.dumps(body).encode())
 
 
 def _request(url: str, body: bytes | None) -> str:
-    """Without a body, this is a heartbeat. Nearly all monitors accept GET for it, and the others get a POST."""
+    """Send a request, which is a heartbeat if it has no body. Nearly all monitors accept GET for that, and the others
+    get a POST."""
     headers = {"User-Agent": "Raftyard"} | ({} if body is None else {"Content-Type": "application/json"})
     parts = urlsplit(url)
     user, _, host = parts.netloc.rpartition("@")
@@ -154,7 +158,8 @@ def _request(url: str, body: bytes | None) -> str:
 
 
 def without_url(text: str, url: str) -> str:
-    """The text without all that could be secret in the URL, which is everything but the address of a web server."""
+    """Remove from a text all parts of the URL that could be secret, which is everything but the address of a web
+    server."""
     host = urlsplit(url).netloc.rpartition("@")[2] if url.lower().startswith("http") else ""
     secret = url.partition("://")[2].replace(host, "", 1) if host else url.partition("://")[2]
     words = [word for word in re.split(r"[/?&=:@#,;]+", secret) if len(word) > 2]

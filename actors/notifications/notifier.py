@@ -12,11 +12,11 @@ class Sender(Protocol):
     """How messages leave this machine."""
 
     def deliver(self, message: Deliver) -> str:
-        """Why the message did not arrive, without secrets. Empty if it did."""
+        """Send a message, and return why it did not arrive, without secrets. The result is empty if it did."""
 
 
 class Notifier(Actor):
-    """Answers each message once it has arrived, or has not."""
+    """Delivers each message, and answers whether it has arrived."""
 
     dedicated_thread = True
 
@@ -25,7 +25,7 @@ class Notifier(Actor):
         self._sender = sender
 
     def on_receive(self, message: Any) -> None:
-        """Ignores everything else."""
+        """Deliver a `Deliver` message, and ignore everything else."""
         if isinstance(message, Deliver):
             answer = NodeAnswer(ref=message.ref, node=self.context.name, value=self._sender.deliver(message))
             self.context.send(message.reply_to, answer)

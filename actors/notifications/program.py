@@ -22,7 +22,7 @@ class DeliveryProgram:
         self._longest_s = longest_s
 
     def deliver(self, message: Deliver) -> str:
-        """The URL is passed through a pipe, so no process list contains it."""
+        """See `Sender.deliver`. The URL is passed through a pipe, so no process list contains it."""
         order = msgspec.json.encode(
             {
                 "url": message.url,

@@ -16,7 +16,8 @@ if sys.platform == "win32":
     import time
 
     _LOCKED_BYTE = 1 << 30
-    """Others cannot read a locked range, so it lies beyond the content, which names the lock's owner."""
+    """The byte that is locked. Others cannot read a locked range, so it lies beyond the content, which names the lock's
+    owner."""
     _FILE_SHARE_ALL, _FILE_FLAG_BACKUP_SEMANTICS = 7, 0x02000000
     _RETRY_PAUSES_S = (0.001, 0.01, 0.05, 0.2, 0.5)
 

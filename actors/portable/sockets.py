@@ -9,7 +9,7 @@ from .machine import IS_WINDOWS
 
 MAX_OPEN_FILES = 65_536
 _MAX_OPEN_FILES_ON_MACOS = 10_240
-"""Older versions refuse more, although their hard limit is infinite."""
+"""Older versions of macOS refuse a higher limit, although their hard limit is infinite."""
 _MAX_SELECTED = 512
 """On Windows, Python can wait for this many sockets at once."""
 

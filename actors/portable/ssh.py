@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 SSH_FAILED = 255
-"""The exit code of `ssh` itself. All others are those of the command on the other machine."""
+"""The exit code of `ssh` itself. All other codes come from the command on the other machine."""
 _WITHOUT_HABITS = ("RemoteCommand=none", "ClearAllForwardings=yes")
-"""What a configuration sets up for interactive logins would replace our command, or occupy the user's ports."""
+"""Options that turn off what a configuration sets up for interactive logins, which would replace our command or occupy
+the user's ports."""
 
 
 def ssh_command(
     host: str, *words: str, user: str = "", port: int | None = None, options: Iterable[str] = (), flags: str = ""
 ) -> list[str]:
-    """Return the command that runs `words` on a host, without a terminal. `options` are those of ssh_config."""
+    """Return the command that runs `words` on a host, without a terminal. `options` are settings of ssh_config."""
     command = ["ssh", f"-T{flags}"]
     for option in (*options, *_WITHOUT_HABITS):
         command += ["-o", option]

@@ -15,7 +15,7 @@ if sys.platform == "win32":
 
     _PROCESSED_INPUT, _LINE_AND_ECHO_INPUT, _VIRTUAL_TERMINAL_INPUT = 0x1, 0x6, 0x200
     _VIRTUAL_TERMINAL_OUTPUT = 0x5
-    """Needs Windows 10."""
+    """The console mode that interprets escape sequences. It needs Windows 10."""
     _STDOUT = 1
     _UTF_8 = 65001
     _kernel = ctypes.WinDLL("kernel32")

@@ -1,7 +1,7 @@
 """Reads the variables of a `.env` file by the rules of Docker Compose.
 
-They differ from those of python-dotenv, which reads the server's settings: `\\$` in double quotes is a dollar sign, and
-a backslash in single quotes stays.
+They differ from the rules of python-dotenv, which reads the server's settings: `\\$` in double quotes is a dollar sign,
+and a backslash in single quotes stays.
 """
 
 from __future__ import annotations

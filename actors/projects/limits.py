@@ -103,4 +103,6 @@ def _add_variables(known: Mapping[str, str], folder: Path, env_files: list[Path]
 
 
 def _as_list(value: Any) -> list[Any]:
-    return value if isinstance(value, list) else [value] if value else []
+    if isinstance(value, list):
+        return value
+    return [value] if value else []

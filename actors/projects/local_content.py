@@ -15,7 +15,7 @@ from .secrets import MAX_BYTES
 MAX_FILES = 100
 """The number of files of a directory that is sent. Together, they may have MAX_BYTES."""
 _PLACEHOLDERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "lost+found")
-"""A directory with nothing else is empty."""
+"""The names that do not keep a directory from counting as empty."""
 _WRITTEN = re.compile(r".*\.(db|sqlite3?|log|rdb|aof|wal|pid|lock|dat)|acme\.json", re.IGNORECASE)
 _PRIVATE = re.compile(r".*\.(env|key|p12|pfx|jks|htpasswd)|\.env\..*|htpasswd", re.IGNORECASE)
 
@@ -47,7 +47,7 @@ class LocalContent(NamedTuple):
 
 
 class _Obstacle(Exception):
-    """See LocalContent."""
+    """Why a file or directory cannot be sent, see LocalContent."""
 
 
 def has_data_name(name: str) -> bool:

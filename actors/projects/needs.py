@@ -53,7 +53,12 @@ def _needs_of_service(host: ServerHost, stack: str, spec: ServiceSpec) -> Iterat
     for mount in [mount for mount in (*spec.volumes, *repositories) if mount.type == "bind"]:
         path = os.path.realpath(mount.source)
         if not is_mount_allowed(mount, path, host.policy, sockets):
-            verb = "using" if path in sockets else "reading" if mount.read_only else "writing to"
+            if path in sockets:
+                verb = "using"
+            elif mount.read_only:
+                verb = "reading"
+            else:
+                verb = "writing to"
             link = "" if path == mount.source or path in sockets else f" (a link to {path})"
             permission = replace(blank, kind="mount", name=mount.source, path=path, read_only=mount.read_only)
             yield permission, f"{verb} {mount.source}{link}{_danger_of(path, host)}"

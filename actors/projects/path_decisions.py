@@ -41,7 +41,7 @@ class PathOptions(NamedTuple):
     """The sources that the user has declared to be settings."""
     import_data: bool = False
     command: str = ""
-    """The same deployment, for advice."""
+    """The command that repeats this deployment, for use in advice."""
     in_place_command: str = ""
     used_in_place: Mapping[str, str] = {}
     """By written path, the server's directory to which the stack has written, even if the stack is down now."""
@@ -115,9 +115,9 @@ def decide_in_place(
     *,
     is_alone: bool = False,
 ) -> Decision | None:
-    """Decide on the server, where the content does not matter. `binds` are those of all services. None if the stack has
-    something else for this path, which `decide` protects. is_alone: on a single server, files stay mounted, so that
-    programs can reload them."""
+    """Decide on the server, where the content does not matter. `binds` are the bind mounts of all services. None if the
+    stack has something else for this path, which `decide` protects. is_alone: on a single server, files stay mounted,
+    so that programs can reload them."""
     mounted, is_file = _mounted_from(path, deployed), os.path.isfile(path.source)
     if path.volume in deployed.volumes and not is_file and not mounted:
         return None

@@ -1,7 +1,7 @@
 """Reads the YAML that `docker compose config` prints. Its JSON would omit extensions of services, such as x-raftyard.
 
 The output needs a repair. Compose indents a text with several lines by two spaces, but does not always say so. A parser
-then takes the text's own indentation for that of the file, and refuses a tab at its start. Compose 2 also drops a
+then takes the text's own indentation for the file's, and refuses a tab at its start. Compose 2 also drops a
 line break at the start of a text, which only its JSON still has.
 """
 
@@ -64,7 +64,8 @@ def _state_indentation(text: str) -> Iterator[str]:
             yield line
             continue
         before_key = _BEFORE_KEY.match(line)
-        column, start = before_key.end() if before_key else 0, line.rfind("|")
+        column = before_key.end() if before_key else 0
+        start = line.rfind("|")
         header = _BLOCK_HEADER.fullmatch(line, max(start, 0))
         if header and (start == column or line[:start].endswith(": ")):
             block_indent = " " * (column if start == column else column + _INDENT)

@@ -269,7 +269,8 @@ def _add_files(
     for file in decision.content.files:
         target = PurePosixPath(bind.target, file.path)
         if not any(map(target.is_relative_to, hidden)):
-            kind, name = "secrets" if file.is_secret else "configs", f"file-{sha256(file.content).hexdigest()[:16]}"
+            kind = "secrets" if file.is_secret else "configs"
+            name = f"file-{sha256(file.content).hexdigest()[:16]}"
             _section(document, kind)[name] = definition_of(file.content)
             owner = ownership_of_file(file.ownership, folder, running.get(str(target)), is_writable=not bind.read_only)
             entry = {"source": name, "target": str(target), **owner._asdict()}

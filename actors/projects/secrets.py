@@ -52,7 +52,7 @@ def variables_in(document: dict[str, Any]) -> tuple[str, ...]:
 
 
 def add_contents(document: dict[str, Any], variables: Mapping[str, str | None]) -> None:
-    """Add the `content` of every secret and config that a service uses. `variables` are those of the environment and
+    """Add the `content` of every secret and config that a service uses. `variables` come from the environment and
     `.env`. Raises WrongFile."""
     services = [service for service in document["services"].values() if isinstance(service, dict)]
     services += [step for service in services for step in list_steps(service)]

@@ -1,4 +1,5 @@
-"""Tells the directory in which somebody runs `raftyard serve` from a project that also has `.env` and `data`."""
+"""Distinguishes the directory in which somebody runs `raftyard serve` from a project that also has `.env` and
+`data`."""
 
 from __future__ import annotations
 

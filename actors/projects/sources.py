@@ -36,7 +36,7 @@ class Sources(NamedTuple):
     env_files: tuple[str, ...] = ()
     profiles: tuple[str, ...] = ()
     project_directory: str = ""
-    """The directory for relative paths and `.env`. By default, that of the first file."""
+    """The directory for relative paths and `.env`. By default, it is the first file's directory."""
     url: str = ""
     """The server's URL, if it was given in another way than by the variables in CONNECTION."""
     variables: tuple[tuple[str, str], ...] = ()
@@ -99,7 +99,7 @@ def withheld_variables(environ: Mapping[str, str], url: str = "") -> tuple[str, 
 @contextmanager
 def readable(sources: Sources) -> Iterator[Sources]:
     """Replace variable files that Compose would misread by UTF-8 copies (PowerShell writes UTF-16, and old Macs used
-    other line breaks), as well as those that contain settings of the server. Raises WrongFile."""
+    other line breaks), as well as files that contain settings of the server. Raises WrongFile."""
     files = variable_files(sources)
     try:
         contents = [file.read_bytes() for file in files]
@@ -129,7 +129,7 @@ def _text(file: Path, content: bytes) -> str:
 
 
 def _without_settings(file: Path, text: str, sources: Sources) -> str:
-    """Return the text without the variables in CONNECTION, if they are those of the server."""
+    """Return the text without the variables in CONNECTION, if they are the server's."""
     variables = parse_variables(text, str(file))
     withheld = withheld_variables(os.environ, sources.url)
     is_of_server = file.name == ".env" and is_server_folder(file.parent, os.environ)

@@ -64,7 +64,8 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     do not exist.
 
     ended: why assigned replicas have ended. pins: (service, version, image) of versions whose image was not known.
-    with_volumes: (service, version) of all versions whose image declares volumes, with their paths, as far as this is known.
+    with_volumes: (service, version) of each of the versions whose image declares volumes, with their paths, as far as
+    this is known.
     """
 
     kind: Kind

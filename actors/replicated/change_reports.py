@@ -55,7 +55,7 @@ class ChangeReports:
         self._outbox: Outbox[_Report] = Outbox(f"on_change {name}", self._tell, has_thread=has_thread)
 
     def applied(self, index: int, command: bytes, answer: bytes, snapshot: Callable[[], bytes]) -> None:
-        """A member has applied a command. `snapshot` returns its state after that."""
+        """Report that a member has applied a command. `snapshot` returns its state after that."""
         with self._outbox.lock:
             if index <= self._last:
                 return
@@ -67,7 +67,8 @@ class ChangeReports:
             self._outbox.put(_Report(index, command, answer))
 
     def restored(self, index: int, snapshot: Callable[[], bytes]) -> None:
-        """A member has received its state up to `index` as a snapshot, which includes the waiting changes."""
+        """Report that a member has received its state up to `index` as a snapshot, which includes the waiting
+        changes."""
         with self._outbox.lock:
             if index > self._last:
                 self._last = index

@@ -40,7 +40,7 @@ class ReplicatedClient(GroupCalls):
 
     @property
     def system(self) -> System:  # type: ignore[override]
-        """Runs the actors of this client in this process."""
+        """The system that runs the actors of this client in this process."""
         return self._system.get()
 
     def _connect(self) -> Live:
@@ -68,7 +68,7 @@ class ReplicatedClient(GroupCalls):
 
 
 class _AskMembers(Message, frozen=True, kw_only=True, gc=False):
-    """To the door itself: ask the members who leads."""
+    """To itself: ask the members who leads."""
 
 
 class ClientDoor(GroupDoor):

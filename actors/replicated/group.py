@@ -110,7 +110,7 @@ class Group(GroupDoor):
             self._hosts.start()
 
     def on_stop(self) -> None:
-        """The members have already ended."""
+        """Close the transport and the storage. The members have already ended."""
         if self._hosts is not None:
             self._hosts.transport.close()
         self._home.close()
@@ -177,7 +177,8 @@ class Group(GroupDoor):
             self._members.follow(members, present)
 
     def _peer_lost(self, message: PeerLost) -> None:
-        """A process that ends closes its connections, so its followers need not wait for a timeout."""
+        """Start an election if the leader's connection has closed. A process that ends closes its connections, so its
+        followers need not wait for a timeout."""
         if self._hosts is not None and self._claims.leader == message.member:
             self.context.send(node_actor(self.id, self._hosts.me), ForgetLeader(campaign=True))
 

@@ -21,7 +21,7 @@ SLACK_S = 1.0
 
 
 def leases_actor(group: str) -> str:
-    """The actor that renews the leases of this process, beside that of the group."""
+    """Return the name of the actor that renews this process's leases. It runs beside the group's actor."""
     return f"{group}/leases"
 
 
@@ -46,9 +46,9 @@ class GroupCalls:
         The command waits until all members have this `version` of the state machine, because processes are upgraded
         one by one.
 
-        Raises MachineRaised (raised by `apply`), NoLeader and QueueFull (the command was not accepted), Conflict (the
-        same, because of its `version`), TimedOut (it may have been applied; with a `session`, you can find out), and
-        InvalidRequest.
+        Raises MachineRaised (raised by `apply`), NoLeader and QueueFull (the command was not accepted), Conflict (it
+        was not accepted because of its `version`), TimedOut (it may have been applied; with a `session`, you can find
+        out), and InvalidRequest.
         """
         return self._ask(ApplyCommand.of(command, timeout_s, version=version))
 
@@ -82,7 +82,7 @@ class GroupCalls:
 
     @contextmanager
     def _user_errors(self, within_s: float) -> Iterator[None]:
-        """Convert errors about the group's actor to those that callers expect."""
+        """Convert errors about the group's actor to the errors that callers expect."""
         check_timeout(within_s)
         try:
             yield
@@ -98,11 +98,11 @@ class GroupCalls:
             raise TimedOut(f"{self.name} has restarted; it is unknown whether the command was applied") from crash
 
     def session(self, name: str, answered: int = 0) -> Session:
-        """A client whose commands can be retried safely: see Session."""
+        """Return a client whose commands can be retried safely: see Session."""
         return Session(self, name, answered)
 
     def leader(self) -> str | None:
-        """The name of the leader."""
+        """Return the name of the leader, or None if there is none."""
         leader: str | None = self.system.ask(self.actor, WhoLeads())
         return leader
 
@@ -150,7 +150,7 @@ class Session:
 
     @contextmanager
     def _numbered(self, command: Any, timeout_s: float, sequence: int | None) -> Iterator[ApplyCommand]:
-        """The message to send. If it is not accepted, the next command gets its number."""
+        """Provide the message to send. If it is not accepted, the next command gets its number."""
         number = self.sequence + 1 if sequence is None else sequence
         message = ApplyCommand.of(command, timeout_s, session=self.name, sequence=number)
         before, self.sequence, self._last = self.sequence, max(self.sequence, number), (command, number)

@@ -75,7 +75,7 @@ class ApplyCommand(Message, frozen=True, kw_only=True, gc=False):
 
     @classmethod
     def of(cls, command: Any, within_s: float = 5.0, **rest: Any) -> ApplyCommand:
-        """Raises InvalidRequest if msgpack cannot encode the command."""
+        """Create the message. Raises InvalidRequest if msgpack cannot encode the command."""
         return cls(command=packed(command, "command"), within_s=within_s, **rest)
 
 
@@ -92,7 +92,7 @@ class ReadState(Message, frozen=True, kw_only=True, gc=False):
 
     @classmethod
     def of(cls, query: Any, within_s: float = 5.0, **rest: Any) -> ReadState:
-        """Raises InvalidRequest if msgpack cannot encode the query."""
+        """Create the message. Raises InvalidRequest if msgpack cannot encode the query."""
         return cls(query=packed(query, "query"), within_s=within_s, **rest)
 
 
@@ -157,8 +157,8 @@ class _Line:
         self.sequence = 0
         """The last assigned number."""
         self.unsent: dict[int, _Entry] = {}
-        """Commands by number. A caller's own session specifies the numbers; the group assigns those of its own
-        session when it sends."""
+        """Commands by number. A caller's own session specifies the numbers; in the group's own session, they are
+        assigned when a command is sent."""
         self.waiting: dict[int, _Entry] = {}
 
 
@@ -218,7 +218,7 @@ class GroupDoor(Actor):
 
     @abstractmethod
     def _session_origin(self) -> str:
-        """Return what distinguishes the sessions of this process from those of all others."""
+        """Return what distinguishes the sessions of this process from the sessions of all other processes."""
 
     @abstractmethod
     def _trouble(self) -> str:
@@ -234,12 +234,13 @@ class GroupDoor(Actor):
     # -- waiting callers --------------------------------------------------------------------------------------
 
     def number(self) -> int:
-        """A unique number for a caller, a command or a question."""
+        """Return a unique number for a caller, a command or a question."""
         self._next += 1
         return self._next
 
     def _accept(self, message: ApplyCommand | ReadState, take: Callable[[Any, Promise], None]) -> Promise | None:
-        """Returns the promise that `ask` waits for. Other actors receive an Answered instead."""
+        """Accept a command or a read, and return the promise that `ask` waits for. Actors receive an Answered
+        instead."""
         promise, context = self.context.promise(), self.context
         reply_to, ref = message.reply_to, message.ref
         if reply_to is not None:
@@ -253,7 +254,8 @@ class GroupDoor(Actor):
         return promise if reply_to is None else None
 
     def wait(self, promise: Promise, within_s: float, withdraw: Callable[[float], RaftyardError]) -> int:
-        """The number of the caller. After `within_s`, its promise fails with the error that `withdraw` returns."""
+        """Register a waiting caller, and return its number. After `within_s`, its promise fails with the error that
+        `withdraw` returns."""
         number = self.number()
         timer = self.context.after(within_s, _Late(caller=number))
         caller = self._callers[number] = _Caller(promise, timer, within_s)
@@ -266,7 +268,7 @@ class GroupDoor(Actor):
             caller.promise.fail(caller.withdraw(caller.within_s))
 
     def end_waiting(self, caller: int) -> Promise | None:
-        """The promise that an answer resolves, or None if nobody waits any more."""
+        """Stop waiting for a caller's answer, and return its promise, or None if nobody waits any more."""
         found = self._callers.pop(caller, None)
         if found is None:
             return None
@@ -316,7 +318,7 @@ class GroupDoor(Actor):
         return entry
 
     def _entry(self, line: _Line, message: ApplyCommand) -> _Entry:
-        """The command with this number, or a new one. Raises InvalidRequest, Conflict."""
+        """Return the open command with the message's number, or create it. Raises InvalidRequest or Conflict."""
         number = message.sequence
         if number < 1:
             raise InvalidRequest(f"a session's commands are numbered from 1, not {number}")
@@ -377,7 +379,7 @@ class GroupDoor(Actor):
         return entry.version > self._version
 
     def _send_all(self, due_s: float | None = None) -> None:
-        """Repeat commands without a result. If a time is given, only those that are due by then."""
+        """Repeat commands without a result. If a time is given, only repeat the commands that are due by then."""
         leader = self._leader()
         for line in tuple(self._lines.values()):
             if leader is not None:
@@ -426,7 +428,8 @@ class GroupDoor(Actor):
         self._drop_if_done(line)
 
     def _forgotten(self, line: _Line, outcome: Outcome, entry: _Entry) -> None:
-        """The members no longer know this session or its answer. The command was not applied this time."""
+        """Handle the outcome that the members no longer know this session or its answer. The command was not applied
+        this time."""
         if outcome.refused == "another command":
             taken = Conflict(
                 f"number {outcome.sequence} of session {line.name} was another command; this one was not applied",
@@ -507,7 +510,8 @@ class GroupDoor(Actor):
         self._settle(reading.caller, message.answer)
 
     def _read_here(self, message: MachineAnswer, reading: _Reading) -> None:
-        """The member in this process answers what is too long for a message, unless the caller wants another one."""
+        """Handle an answer that is too long for a message. The member in this process answers instead, unless the
+        caller wants another member."""
         if reading.member is None and self._own_member is not None:
             reading.member = self._own_member
             self._ask_member(message.ref, reading)

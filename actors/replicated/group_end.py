@@ -14,7 +14,7 @@ class AwaitEnd(Message, frozen=True, kw_only=True, gc=False):
 
 
 class GroupEnd(Actor):
-    """`actors` end with all their children. Ends itself after its answer."""
+    """Stops the `actors` with all their children, and ends itself after its answer."""
 
     def __init__(self, actors: tuple[str, ...]) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""The fault verbs of `Replicated`, which are those of `Yard` and of scenarios.
+"""The fault verbs of `Replicated`, which `Yard` and scenarios have, too.
 
 Faults with `for_` end in a timer of the system, which cannot wait. So changes only send their orders, and the verbs
 then wait for the answers.
@@ -122,7 +122,7 @@ class GroupFaults(GroupCalls, ABC):
         if target is None:
             return self._targets.pairs_of(source)
         sources, targets = self._targets.nodes_of(source), self._targets.nodes_of(target)
-        return [(one, other) for one in sources for other in targets if one != other]
+        return [(sender, other) for sender in sources for other in targets if sender != other]
 
     def _links_around(self, members: list[str]) -> list[Pair]:
         return self._targets.pairs_of(members) if members else []
@@ -160,7 +160,7 @@ class GroupFaults(GroupCalls, ABC):
         self._end_faults(self._down, members)
 
     def pause(self, target: Members, *, for_: Time | None = None) -> Fault:
-        """Members handle nothing, and messages wait, as if their process were stopped."""
+        """Pause members. They handle nothing, and messages wait, as if their process were stopped."""
         return self._begin("pause", self._paused, self._select_own(target, "pause"), {}, for_)
 
     def resume(self, target: Members) -> None:
@@ -217,7 +217,8 @@ class GroupFaults(GroupCalls, ABC):
         return fault
 
     def _take_down(self, members: list[str], for_: Time | None) -> Fault:
-        """The group ignores an order to start a member that has not ended yet, so this waits for the end."""
+        """Crash members, and wait until they have ended, because the group ignores an order to start a member before
+        that."""
         duration_s = None if for_ is None else s_from_ns(ns_of(for_))  # An invalid time crashes nothing.
         for member in members:
             with suppress(NoSuchActor):

@@ -44,7 +44,7 @@ class MemberLocations:
         self._nodes, self._links = node_actor(group, ""), link_actor(group, "", "").removesuffix("->")
 
     def get(self, actor: str, /) -> str | None:
-        """Returns None for actors that do not receive messages from other processes."""
+        """Return the address of an actor's process, or None if the actor receives no messages from other processes."""
         if actor == self._front:
             return self._me
         if actor.startswith(self._nodes):
@@ -103,7 +103,7 @@ class GroupHosts:
         self._found_if_accepted()
 
     def follow(self, members: tuple[str, ...], present: tuple[str, ...]) -> None:
-        """Connect to the `members` according to the log, and to those that still participate."""
+        """Connect to the `members` according to the log, and to removed members that still participate."""
         self.names = members
         before, self._connected = self._connected, tuple(sorted({*members, *present}))
         if not set(self._connected) <= set(before):
@@ -112,17 +112,17 @@ class GroupHosts:
             self._front.context.after(DISCONNECT_S, _Disconnect())
 
     def leader_changed(self) -> None:
-        """The local member has reported which leader it follows, or that it follows none."""
+        """Note that the local member has reported which leader it follows, or that it follows none."""
         self._hears_leader = self._claims.current is not None
         self._ask()
 
     def member_ended(self) -> None:
-        """The local member is unavailable. Other processes know who leads."""
+        """Note that the local member is unavailable, and ask the other processes who leads."""
         self._hears_leader = False
         self._ask()
 
     def trouble(self) -> str:
-        """Why commands may have to wait, for error messages."""
+        """Say why commands may have to wait, for error messages."""
         if self.me not in self.names:
             return f"{self.me} has been removed from the group"
         away = {peer: why for peer, why in self.transport.problems().items() if peer in self.names}
@@ -146,7 +146,7 @@ class GroupHosts:
     # -- requests to other processes ------------------------------------------------------------------------
 
     def _ask(self) -> None:
-        """Ask until the local member has a leader."""
+        """Keep asking the other processes until the local member has a leader."""
         if self._hears_leader or self._asking is not None:
             return
         context = self._front.context
@@ -226,9 +226,9 @@ class GroupHosts:
             self._begin((self._home.id, *(self._accepting[name] for name in others)))
 
     def _learn(self, founders: tuple[str, ...], teller: str) -> None:
-        """Another process has data. If it is the founder, its answer does not override a promise to another one,
-        because it may have lost its data since. Any other answer does, because a process that has accepted a founding
-        never promises another."""
+        """Learn the founders from another process that has data. If that process is the founder, its answer does not
+        override a promise to another founder, because it may have lost its data since. Any other answer does, because a
+        process that has accepted a founding never promises another."""
         if teller != founders[0] or self._promised in ("", teller):
             self._begin(founders)
 

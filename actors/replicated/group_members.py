@@ -84,8 +84,8 @@ class GroupOfMembers(Protocol):
 
 
 class GroupMembers:
-    """`names` are all members, `here` are those in this process, whose storage `home` contains, and `failures` are
-    the reasons why storage failed, by member."""
+    """Manages the members of a group. `names` are all members, and `here` are the members in this process, whose
+    storage `home` contains. `failures` says why storage has failed, by member."""
 
     def __init__(
         self,
@@ -161,7 +161,7 @@ class GroupMembers:
         return bool(self._home.id) and self.here[0] not in self.names
 
     def start_links(self) -> None:
-        """Links start before the members, and can be cut before there are any."""
+        """Start the links. They start before the members, so they can be cut before there are any."""
         for source in self.here:
             for target in self.names:
                 if source != target:
@@ -175,7 +175,7 @@ class GroupMembers:
                 self._begin_anew(self._leaving)
 
     def absent(self) -> dict[str, str]:
-        """The members in this process that do not take part, with the reasons."""
+        """Return the members in this process that do not take part, with the reasons."""
         reasons = {member: failure.reason for member, failure in self.failures.items()}
         if not self._home.id:
             return reasons
@@ -186,7 +186,7 @@ class GroupMembers:
         return dict.fromkeys(away, waiting) | reasons
 
     def who_failed(self) -> str:
-        """The explanation for callers whose request failed."""
+        """Say which members have failed, and why, for callers whose request has failed."""
         return "; ".join(f"{member} does not participate: {why.reason}" for member, why in self.failures.items())
 
     @property
@@ -266,8 +266,8 @@ class GroupMembers:
             self._context.after(REVIVE_S, message)
 
     def _running(self, message: Running) -> None:
-        """A full disk can still be read, so a restarted member only counts as recovered after it has written
-        something."""
+        """Note that a member runs. A full disk can still be read, so a restarted member only counts as recovered after
+        it has written something."""
         member = message.member
         self._ids[member] = message.id
         if member in self.failures and member not in self._recovering:
@@ -331,7 +331,7 @@ class GroupMembers:
         )
 
     def _asked(self) -> int:
-        """A number that is higher than those of all previous requests, including earlier incarnations of this actor."""
+        """Return a request number that is higher than all previous ones, even of earlier incarnations of this actor."""
         return (self._context.incarnation << 40) + self._front.number()
 
     def look_after(self, _: _LookAfter | None = None) -> None:
@@ -341,8 +341,8 @@ class GroupMembers:
             self._looking = None
         claim = self._claims.current
         if claim is not None and not self._ending:
-            able = (one for one in self._missing if one != self._leaving and one not in self.failures)
-            joining = (self._ids[one] for one in able if one in self._ids)
+            able = (member for member in self._missing if member != self._leaving and member not in self.failures)
+            joining = (self._ids[member] for member in able if member in self._ids)
             question = UpdateMembers(
                 ref=self._asked(),
                 term=claim.term,
@@ -411,7 +411,7 @@ class GroupMembers:
         return member in map(name_of, ids) if known is None else known in ids
 
     def _end(self, member: str) -> None:
-        """The member has left. Its actors end, so that its file is closed."""
+        """Stop the actors of a member that has left, so that its file is closed."""
         self._ending = {node_actor(self._id, member), disk_actor(self._id, member)}
         for actor in tuple(self._ending):
             self._context.watch(actor)

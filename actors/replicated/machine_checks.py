@@ -48,7 +48,7 @@ class MemberState(NamedTuple):
 
 
 def compare_members(states: Mapping[str, MemberState]) -> None:
-    """Raises AssertionError if members that have applied the same entries differ."""
+    """Raise AssertionError if members that have applied the same entries differ."""
     (first, expected), *others = states.items()
     for member, found in others:
         both = f"{first} and {member} applied the same {expected.entry} entries of the log"
@@ -124,13 +124,14 @@ def _call(machine: ReplicatedMachine, method: str, argument: bytes) -> bytes:
 
 
 def _compare_stored(make: Callable[[], ReplicatedMachine], expected: bytes, restored: _Restored) -> None:
-    """Equal states can have different bytes, as with pickle, so this compares what `restore` makes of them. Attributes
-    such as locks never equal those of another instance, and do not count."""
+    """Compare a restored instance's snapshot with the expected one. Equal states can have different bytes, as with
+    pickle, so this compares what `restore` makes of them. Attributes such as locks are never equal between two
+    instances, and do not count."""
     found = bytes(restored.machine.snapshot())
     if found == expected:
         return
-    one, same, other = [getattr(_restore(make(), data), "__dict__", {}) for data in (expected, expected, found)]
-    for name, value in one.items():
+    reference, same, other = [getattr(_restore(make(), data), "__dict__", {}) for data in (expected, expected, found)]
+    for name, value in reference.items():
         if _is_equal(value, same.get(name)) and not _is_equal(value, other.get(name)):
             raise AssertionError(
                 f"when the commands are replayed, `{name}` becomes {_SHORT.repr(value)}, but "
@@ -149,13 +150,16 @@ def _list_parts(commands: Sequence[bytes]) -> Iterator[bytes]:
     for command in commands:
         with suppress(msgspec.DecodeError):
             value = decode(command)
-            yield from map(encode, value.values() if isinstance(value, dict) else value if type(value) is list else ())
+            if isinstance(value, dict):
+                yield from map(encode, value.values())
+            elif type(value) is list:
+                yield from map(encode, value)
             yield command
 
 
-def _is_same_answer(one: bytes, other: bytes) -> bool:
-    """The order of a dict and the text of an exception do not count."""
-    return one == other or decode(one)[:2] == decode(other)[:2]
+def _is_same_answer(answer: bytes, other: bytes) -> bool:
+    """Compare two answers, ignoring the order of a dict and the text of an exception."""
+    return answer == other or decode(answer)[:2] == decode(other)[:2]
 
 
 def _show_call(method: str, argument: bytes) -> str:

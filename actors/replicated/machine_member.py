@@ -111,7 +111,7 @@ def _answer_to(question: QueryMachine, answer: bytes) -> MachineAnswer:
 
 
 def cannot_go(member: str, here: int, rest: int) -> str:
-    """Why a member cannot be replaced: too few of the other voters are available."""
+    """Explain why a member cannot be replaced: too few of the other voters are available."""
     why = f"{here} of the other {rest} voters participate, which is not a majority" if rest else "it is the only voter"
     return encode_cause(MemberNeeded(member=member, why=why))
 
@@ -149,7 +149,7 @@ class MachineMember(MemberWithRunner):
         self._followed = ""
         self._members_told: MembersAgreed | None = None
         self._versions: dict[str, int] = {}
-        """Of the state machine, in the processes of other members, as far as they have answered."""
+        """The version of the state machine in each other member's process, as far as they have answered."""
         self._asking: Timer | None = None
         self._clock_term = self._clock_start_ms = self._told_ms = self._leads_since_ms = 0
         self._watched = WatchedQueries()
@@ -168,7 +168,8 @@ class MachineMember(MemberWithRunner):
         self._handlers[UpdateMembers] = self._ask_members
 
     def _note_raised(self, error: BaseException) -> None:
-        """The caller receives the class and text of an exception. The log names its position, once for each."""
+        """Log where the user's code has raised an exception, once for each place. The caller only receives its class
+        and text."""
         if self.is_running and self.raft.is_leader:
             place = place_of(error)
             if place not in self._places and len(self._places) < PLACES_LIMIT:
@@ -265,9 +266,9 @@ class MachineMember(MemberWithRunner):
 
     @property
     def _is_in_use(self) -> bool:
-        """Whether commands and queries are accepted. Those for new code wait in the group until its version has taken
-        effect. If the members run in several processes, this takes until all are upgraded, so the previous version
-        continues, unless the group is new."""
+        """Whether commands and queries are accepted. Commands for new code wait in the group until its version has
+        taken effect. If the members run in several processes, this takes until all are upgraded, so the previous
+        version continues, unless the group is new."""
         code = self._code
         if code.is_current or not self._tells_leader or not code.is_able:
             return code.is_current
@@ -284,8 +285,8 @@ class MachineMember(MemberWithRunner):
             self._queued = []
 
     def _agree_on_version(self, _: _AgreeOnVersion | None = None) -> None:
-        """Only as the leader, and only after applying everything before. Otherwise, a program that cannot apply it
-        could lock out the previous one."""
+        """Propose this program's version. Only the leader does this, and only after it has applied all earlier entries.
+        Otherwise, a program that cannot apply them could lock out the previous version."""
         raft = self.raft
         if self._code.is_current or not raft.has_committed_own_term or self.applied < raft.term_start:
             return
@@ -297,12 +298,13 @@ class MachineMember(MemberWithRunner):
         self.step(Propose(payloads=(payload,), ref=self.new_ref()))
 
     def _older(self) -> list[str]:
-        """The members in other processes that are not known to have this program's version."""
+        """List the members in other processes that are not known to have this program's version."""
         others = [member for member in map(name_of, self.raft.membership.members) if member != self.node]
         return [member for member in others if self._versions.get(member, 0) < self._code.code_version]
 
     def _ask_versions(self, _: _AskVersions | None = None) -> None:
-        """Repeated until this program's version has taken effect, or another member leads."""
+        """Ask the other members for their versions, until this program's version has taken effect or another member
+        leads."""
         self._asking = None
         if self._code.is_current or not self.raft.is_leader:
             return
@@ -326,9 +328,10 @@ class MachineMember(MemberWithRunner):
         return Sessions(machine, valid_ms=SESSION_VALID_MS, most_sessions=MOST_SESSIONS)
 
     def _number_changes(self) -> None:
-        """Stored data may be an older copy of itself. Before a leader adds the first command, it therefore records when
-        the data was opened, and changes are counted from there. As there is less than one in a microsecond, their
-        numbers are higher than all that were reported before."""
+        """Make sure that the numbers of changes keep rising. Stored data may be an older copy of itself. Before a
+        leader adds the first command, it therefore records when the data was opened, and changes are counted from
+        there. As there is less than one change per microsecond, their numbers are higher than all that were reported
+        before."""
         raft = self.raft
         if self._opened_us and raft.is_leader and self._numbered_term != raft.term:
             term, last_index = raft.term, raft.last_index
@@ -337,7 +340,8 @@ class MachineMember(MemberWithRunner):
                 self._numbered_term = term
 
     def _tell_time(self) -> None:
-        """Each leader continues from the time in the log, so the clocks of machines do not matter."""
+        """Record the time in the log. Each leader continues from the time there, so the clocks of machines do not
+        matter."""
         raft = self.raft
         if not raft.is_leader or self.applied < raft.term_start:
             return  # It has not applied all earlier times yet.
@@ -449,7 +453,8 @@ class MachineMember(MemberWithRunner):
         return None
 
     def _objection(self, leaving: str) -> str | None:
-        """The others must be a majority without it, counting only those that this leader has heard from recently."""
+        """Return why a member cannot leave, if the others would be no majority without it. Only members that this
+        leader has heard from recently count."""
         rest = tuple(voter for voter in self.raft.membership.voters if voter != leaving)
         since = self.context.now_ns() - self._config.election_max_ms * NS_PER_MS
         here = tuple(voter for voter in rest if voter == self.raft.member or self._has_heard(voter, since))
@@ -462,8 +467,8 @@ class MachineMember(MemberWithRunner):
         return progress is not None and progress.last_heard_ns >= since_ns
 
     def send_after_slice(self, to: str, message: Message) -> None:
-        """A result that is too long for another process would otherwise be requested again and again. It is refused
-        in this process, too, so that it does not matter who leads."""
+        """Send an answer, unless it is too long for another process, which would request it again and again. It is
+        refused within this process, too, so that it does not matter who leads."""
         if isinstance(message, Outcome) and isinstance(message.result, bytes) and len(message.result) > MAX_ANSWER:
             message = msgspec.structs.replace(message, result=too_long(len(message.result), MAX_ANSWER))
         super().send_after_slice(to, message)

@@ -24,7 +24,7 @@ SLICE_NS = 20_000_000
 
 _Result = TypeVar("_Result")
 _Entries = list[tuple[int, int, bytes]]
-"""Index, term and payload of each."""
+"""The index, the term and the payload of each entry."""
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class WorkDone:
 
 class MachineRunner(Actor):
     """Carries out the work of one member in order, except that entries do not wait for all reads, of which there may be
-    many. They do not stay in the mailbox, because the actor could only stop after them."""
+    many. Waiting work is taken out of the mailbox, because the actor could otherwise only stop after all of it."""
 
     may_block = True
     # Work is never dropped, because the member waits for it. It limits what it sends.
@@ -117,16 +117,17 @@ class MemberWithRunner(Member):
     # -- called by the runner --------------------------------------------------------------------------------
 
     def after_entry(self) -> None:
-        """An entry was applied."""
+        """Called after an entry has been applied."""
 
     def after_entries(self) -> None:
-        """Some entries were applied, and will be reported to the member."""
+        """Called after some entries have been applied, before they are reported to the member."""
 
     def after_restore(self, index: int) -> None:
-        """The state is that of a snapshot."""
+        """Called after the state has been restored from a snapshot."""
 
     def _apply(self, entries: _Entries) -> list[Applied | None]:
-        """Apply as many as there is time for. None for those that only concern the consensus."""
+        """Apply as many entries as there is time for. The result is None for an entry that only concerns the
+        consensus."""
         until_ns = self.context.now_ns() + SLICE_NS
         results: list[Applied | None] = []
         for index, _, payload in entries:
@@ -143,10 +144,10 @@ class MemberWithRunner(Member):
         self.machine_index = snapshot.index
         self.after_restore(snapshot.index)
 
-    # -- instead of those of a Member ------------------------------------------------------------------------
+    # -- overrides of Member ---------------------------------------------------------------------------------
 
     def apply_soon(self, committed: Apply) -> None:
-        """The runner has turns of its own."""
+        """Hand the entries to the runner at once. It has turns of its own, so it does not delay this actor."""
         self._apply_slice()
 
     def _apply_slice(self) -> None:
@@ -198,7 +199,8 @@ class MemberWithRunner(Member):
         self.run_machine(lambda: finished(taking), taken)
 
     def take_snapshot_now(self) -> None:
-        """Not while entries are being applied. After them, `on_slice_applied` can try again."""
+        """Take a snapshot, unless entries are being applied. In that case, `on_slice_applied` can try again
+        afterwards."""
         if not self._applying:
             super().take_snapshot_now()
 

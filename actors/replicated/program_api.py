@@ -56,7 +56,7 @@ from .machine_member import SaveState, ShowState
 
 FOR_WORKERS = "to share a group between workers, run it in a process of its own, and give them a ReplicatedClient"
 COMPARISONS = 20
-"""The interval at which members are asked for their states until all have applied the same number of commands."""
+"""How often members are asked for their states, at most, until all have applied the same number of commands."""
 
 
 class Replicated(GroupFaults):
@@ -90,12 +90,12 @@ class Replicated(GroupFaults):
     `machine` is a class, or a function without arguments, that creates a state machine. Each member has its own, and
     gets a new one after a crash. With a `data` folder, each member stores its log in a file there, synced before
     anything is acknowledged, and the next program that opens the folder continues from there. Without it, data only
-    exists while the process runs. The constructor does not wait for a leader. `name` must differ from that of all
+    exists while the process runs. The constructor does not wait for a leader. `name` must differ from the names of all
     other groups and clusters in the system.
 
     By default, all `members` run in this process. With `me`, each runs in a process of its own, on one or several
-    machines: `me` is the address of this process (HOST:PORT), `peers` are those of the others, and all have the same
-    `secret`. Behind NAT, `listen` is the address to listen on instead of `me`. See docs/state-machines.md.
+    machines: `me` is the address of this process (HOST:PORT), `peers` are the addresses of the others, and all have the
+    same `secret`. Behind NAT, `listen` is the address to listen on instead of `me`. See docs/state-machines.md.
 
     `on_change` is called with each Change that takes effect in this process, once and in the order of the log, on a
     thread of its own, so it may be slow. When the program restarts, changes after the last stored snapshot are
@@ -190,7 +190,7 @@ class Replicated(GroupFaults):
         return (self._kept.members if self._kept is not None else ()) or self._names
 
     def _connect(self, me: str, secret: str, listen: str | None) -> Transport:
-        """Connects to the processes of the other members, so that messages can be sent to their actors."""
+        """Connect to the processes of the other members, so that messages can be sent to their actors."""
         system, actor = self.system, self.actor
         transport = connect(
             me,
@@ -292,8 +292,8 @@ class Replicated(GroupFaults):
     # -- inspecting it, and changing its members
 
     def failed(self) -> dict[str, str]:
-        """The members that do not take part because their storage failed, with the reasons. A member with a full disk
-        returns once there is space.
+        """Return the members that do not take part because their storage failed, with the reasons. A member with a full
+        disk returns once there is space.
 
         If members run in several processes, this only covers the member in this process, and also reports that it has
         no vote yet.
@@ -332,7 +332,7 @@ class Replicated(GroupFaults):
         check_snapshots(self.machine, commands, queries)
 
     def _ask_members(self, question: SaveState | ShowState, timeout_s: float) -> dict[str, Any]:
-        """The answers of the members that take part, by name."""
+        """Ask the members that take part, and return their answers by name."""
         check_timeout(timeout_s)
         failed, until_ns = self.failed(), self.system.now_ns + ns_from_s(timeout_s)
         answers = {}

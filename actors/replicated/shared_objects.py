@@ -40,7 +40,7 @@ class SharedDict(MutableMapping[str, Any]):
         return load_value(self._group.call([verb, self.name, *arguments], CALL_S))
 
     def copy(self) -> dict[str, Any]:
-        """All items, as they were at a single moment."""
+        """Return all items, as they were at a single moment."""
         items: dict[str, Any] = load_value(self._group.read(["items", self.name], CALL_S))
         return items
 
@@ -69,11 +69,11 @@ class SharedDict(MutableMapping[str, Any]):
         return f"SharedDict({self.name!r})"
 
     def items(self) -> ItemsView[str, Any]:
-        """A copy; later changes are not visible in it."""
+        """Return a copy of the items, in which later changes are not visible."""
         return self.copy().items()
 
     def values(self) -> ValuesView[Any]:
-        """A copy; later changes are not visible in it."""
+        """Return a copy of the values, in which later changes are not visible."""
         return self.copy().values()
 
     def pop(self, key: str, default: Any = _MISSING) -> Any:
@@ -112,7 +112,7 @@ class SharedDict(MutableMapping[str, Any]):
 
 
 def _check_group(group: GroupCalls) -> None:
-    """Raises InvalidRequest if the group runs another state machine, which would take part in none of this."""
+    """Raise InvalidRequest if the group runs a state machine other than SharedState."""
     machine = group.machine
     if isinstance(machine, type) and not issubclass(machine, SharedState):
         raise InvalidRequest(
@@ -178,7 +178,8 @@ class Leases(Actor):
             self._set_timer()
 
     def _set_timer(self) -> None:
-        """A further lease may only advance the renewal of the others, never delay it."""
+        """Schedule the next renewal. A further lease may bring the renewal of the others forward, but never delay
+        it."""
         after_s = min(self._leases.values()) / 4
         due_s = self.context.now() + after_s
         if self._timer is not None:
@@ -206,7 +207,8 @@ class _Holder:
         """The latest tokens that this object has released."""
 
     def _call(self, verb: str, until_ns: int | None) -> list[Any] | None:
-        """None if there is no answer until then. If the command takes effect later, its lease is not renewed."""
+        """Send a command, and return its result, or None if there is none by `until_ns`. If the command takes effect
+        later, its lease is not renewed."""
         command = [verb, self.name, round(self.lease_s * 1000)]
         if until_ns is None:
             return list(self._group.call(command, CALL_S))
@@ -266,14 +268,15 @@ class SharedLock(_Holder):
             ...
 
     The lease is renewed automatically while the process runs. If the process ends or is cut off, others can acquire the
-    lock after `lease_s` seconds. `token` is greater than those of all former holders.
+    lock after `lease_s` seconds. `token` is greater than the token of every former holder.
     """
 
     token: int | None = None
     """The token of this object while it holds the lock, otherwise None."""
 
     def acquire(self, timeout_s: float | None = None) -> int | None:
-        """Returns the token, or None if the lock was not free within `timeout_s` (None = no limit)."""
+        """Acquire the lock and return the token, or None if the lock was not free within `timeout_s` (None = no
+        limit)."""
         until_ns = self._until_ns(timeout_s)
         while True:
             answer = self._call("acquire", until_ns)
@@ -353,7 +356,7 @@ class SharedQueue(_Holder):
         self._let_go(job.token, False)
 
     def __len__(self) -> int:
-        """The number of waiting jobs, without those that were taken."""
+        """Return the number of waiting jobs. Jobs that were taken do not count."""
         waiting: int = self._group.read(["waiting", self.name], CALL_S)
         return waiting
 

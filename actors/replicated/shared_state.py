@@ -18,7 +18,7 @@ class _Held(msgspec.Struct, array_like=True):
     until_ms: int
     item: Any = None
     attempt: int = 0
-    """Of a job; 0 for a lock."""
+    """How often a job has been taken. 0 for a lock."""
 
 
 class _Snapshot(msgspec.Struct, array_like=True):
@@ -37,7 +37,8 @@ _decode = msgspec.msgpack.Decoder(_Snapshot).decode
 
 
 class SharedState:
-    """Pass it to Replicated, and use it through SharedDict, SharedLock and SharedQueue."""
+    """The state machine of shared objects. Pass it to Replicated, and use it through SharedDict, SharedLock and
+    SharedQueue."""
 
     group_time_ms = 0
     """Set by the group: see docs/state-machine-api.md. Leases are measured with it."""
@@ -47,7 +48,7 @@ class SharedState:
         self._queues: dict[str, deque[tuple[Any, int]]] = {}
         """Jobs, with how often each was taken before."""
         self._held: dict[int, _Held] = {}
-        """By token."""
+        """The held locks and taken jobs, by token."""
         self._locks: dict[str, int] = {}
         self._tokens = 0
         self._changed: dict[str, None] | None = None
@@ -68,10 +69,10 @@ class SharedState:
             "renew": self._renew,
         }
         self._arguments = {verb: len(signature(method).parameters) for verb, method in self._commands.items()}
-        """How many each verb takes."""
+        """How many arguments each verb takes."""
 
     def apply(self, command: list[Any]) -> Any:
-        """A command is [verb, arguments…], with the arguments of the method for that verb."""
+        """Apply a command, which is [verb, arguments…], with the arguments of the method for that verb."""
         if self.group_time_ms > self._expired_ms:
             self._end_leases()
         if not self._is_known(command):
@@ -94,7 +95,8 @@ class SharedState:
         return False
 
     def read(self, query: list[str]) -> Any:
-        """`get NAME KEY` returns a list with the value, or an empty list. The other queries only take a NAME."""
+        """Answer a query. `get NAME KEY` returns a list with the value, or an empty list. The other queries only take a
+        NAME."""
         match query:
             case ["get", name, key]:
                 found = self._dictionaries.get(name, {})
@@ -110,7 +112,7 @@ class SharedState:
         raise ValueError(f"unknown query {query}; read a SharedState through SharedDict, SharedLock and SharedQueue")
 
     def snapshot(self) -> bytes:
-        """Leases end at a group time, which continues after a restore."""
+        """Encode the state. Leases end at a time on the group's clock, which continues after a restore."""
         queues = {name: list(queue) for name, queue in self._queues.items()}
         return _encode(_Snapshot(self._dictionaries, queues, self._held, self._tokens))
 
@@ -124,7 +126,7 @@ class SharedState:
         self._changed = None
 
     def take_changed(self) -> dict[str, None] | None:
-        """The names that may have changed since the last call. None: any of them."""
+        """Return the names that may have changed since the last call, or None if any name may have."""
         changed, self._changed = self._changed, {}
         return changed
 
@@ -135,7 +137,8 @@ class SharedState:
                 self._changed = None
 
     def _forget_if_empty(self, name: str) -> None:
-        """Programs may use a name for each job, such as a queue for its answer."""
+        """Drop an empty dictionary or queue. Programs may use a new name for each job, such as a queue for its
+        answer."""
         if not self._dictionaries.get(name, True):
             del self._dictionaries[name]
         if not self._queues.get(name, True):
@@ -150,7 +153,7 @@ class SharedState:
         self._dictionary(name)[key] = value
 
     def _pop(self, name: str, key: str) -> list[Any]:
-        """Returns the key and its value, or an empty list."""
+        """Remove a key, and return it with its value, or an empty list if it is missing."""
         found = self._dictionary(name)
         return [key, found.pop(key)] if key in found else []
 
@@ -167,7 +170,8 @@ class SharedState:
         return self._queues.setdefault(name, deque())
 
     def _acquire(self, name: str, lease_ms: int) -> list[int]:
-        """Returns the new token or 0, the token of the holder, and the remaining time of its lease."""
+        """Try to acquire a lock. Returns the new token or 0, the token of the holder, and the remaining time of its
+        lease."""
         holder = self._locks.get(name)
         if holder is not None:
             return [0, holder, self._held[holder].until_ms - self.group_time_ms]
@@ -175,7 +179,7 @@ class SharedState:
         return [token, token, lease_ms]
 
     def _take(self, name: str, lease_ms: int) -> list[Any]:
-        """Returns token, item and attempt of the first job, or an empty list."""
+        """Take the first job, and return its token, item and attempt, or an empty list if there is none."""
         queue = self._queue(name)
         if not queue:
             return []
@@ -189,7 +193,8 @@ class SharedState:
         return self._tokens
 
     def _release(self, token: int, is_done: bool) -> bool:
-        """Returns whether it was still held. A job that is not done returns to the front of its queue."""
+        """Release a lock or a job, and return whether it was still held. A job that is not done returns to the front of
+        its queue."""
         held = self._held.pop(token, None)
         if held is None:
             return False
@@ -201,7 +206,7 @@ class SharedState:
         return True
 
     def _renew(self, tokens: list[int]) -> list[int]:
-        """Returns the tokens that are no longer held."""
+        """Renew leases, and return the tokens that are no longer held."""
         for token in tokens:
             if token in self._held:
                 held = self._held[token]

@@ -16,7 +16,7 @@ WATCHING_LIMIT = 1_000
 
 
 def _name_in(query: bytes) -> str:
-    """The name in a query to a SharedState. Empty for others, which any command may concern."""
+    """Return the name in a query to a SharedState. It is empty for other queries, which any command may affect."""
     match msgspec.msgpack.decode(query):
         case ["holder" | "waiting" | "items" | "size" | "get", str(name), *_]:
             return name
@@ -29,13 +29,13 @@ class WatchedQueries:
 
     def __init__(self) -> None:
         self._questions: dict[tuple[str, int], tuple[QueryMachine, float]] = {}
-        """With the time at which they are dropped."""
+        """The waiting questions, each with the time at which it is dropped."""
         self._by_name: dict[str, dict[tuple[str, int], None]] = {}
         self._examined_s = 0.0
         """When all of them were last answered."""
 
     def add(self, question: QueryMachine, now_s: float) -> None:
-        """The answer is still the one that the caller knows."""
+        """Let a question wait, because its answer is still the one that the caller knows."""
         key = question.reply_to, question.ref
         if key in self._questions:  # asked again, because the group has heard nothing for a while
             self._drop(key)
@@ -44,7 +44,7 @@ class WatchedQueries:
             self._by_name.setdefault(_name_in(question.query), {})[key] = None
 
     def affected(self, changed: Collection[str] | None, now_s: float) -> tuple[bytes, ...]:
-        """The queries whose answers may differ after a change of these names. None: any name."""
+        """Return the queries whose answers may differ after a change of these names. None stands for all names."""
         if not self._questions:
             return ()
         if changed is None or now_s >= self._examined_s + EXAMINE_S:
@@ -54,7 +54,8 @@ class WatchedQueries:
         return tuple(dict.fromkeys([self._questions[key][0].query for key in keys]))
 
     def answered(self, answers: dict[bytes, bytes], now_s: float) -> Iterator[tuple[QueryMachine, bytes]]:
-        """The questions with a new answer, which are dropped here, as are those that have waited for too long."""
+        """Yield the questions that have a new answer, and drop them. Questions that have waited for too long are
+        dropped, too."""
         names = dict.fromkeys(map(_name_in, answers))
         for key in [key for name in names for key in self._by_name.get(name, ())]:
             question, until_s = self._questions[key]

@@ -25,7 +25,7 @@ class Storage(Protocol):
     """The storage of one member. Only one thread at a time may call it."""
 
     def load(self) -> Restored:
-        """Everything that was saved, or the initial data of a new storage.
+        """Return everything that was saved, or the initial data of a new storage.
 
         The result is durable. Raises StorageDamaged, or StorageBroken if it cannot be read at all.
         """
@@ -50,11 +50,8 @@ class Storage(Protocol):
         """
 
     def read_snapshot(self, index: int, offset: int, size: int) -> tuple[bytes, int] | None:
-        """(this part of the snapshot at index, starting at offset, and the total size), or None if the snapshot has
-        been replaced.
-
-        The other parts are not read. Raises StorageDamaged, StorageBroken.
-        """
+        """Return a part of the snapshot at `index`, starting at `offset`, and the snapshot's total size. Returns None
+        if the snapshot has been replaced. The other parts are not read. Raises StorageDamaged or StorageBroken."""
 
     def close(self) -> None:
         """Close the files. Saving afterwards is an error."""
@@ -111,7 +108,7 @@ def joined(persists: Sequence[Persist], log_first: int, log_last: int) -> Writte
 
 
 def membership_before(membership: Membership, first_index: int, forgotten: Sequence[bytes]) -> Membership:
-    """The membership in effect after entries (from first_index on) that are about to be removed."""
+    """Return the membership in effect after entries (from first_index on) that are about to be removed."""
     for index, payload in enumerate(forgotten, first_index):
         if payload[:1] == b"\x00":
             membership = decode_membership(payload, index)

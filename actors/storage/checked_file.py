@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 FORMAT = 1
 """Files with another format are rejected with an explanation."""
 ENCRYPTED_FORMAT = 2
-"""The value is an `_Encrypted`."""
+"""The format of a file whose value is an `_Encrypted`."""
 
 T = TypeVar("T")
 
@@ -37,7 +37,7 @@ class _Encrypted(msgspec.Struct, frozen=True):
 def read_checked(
     file: Path, name: str, kind: type[T], *, if_newer: str, if_damaged: str, cipher: Cipher | None = None
 ) -> T:
-    """The value that a file contains under this name. `if_newer` and `if_damaged` say what the user can do.
+    """Read the value that a file contains under this name. `if_newer` and `if_damaged` say what the user can do.
 
     Raises FileNotFoundError, StorageDamaged, or StorageBroken for an unknown format.
     """
@@ -80,7 +80,7 @@ def write_checked(file: Path, name: str, value: object, cipher: Cipher | None = 
 
 @contextmanager
 def broken(what: str) -> Iterator[None]:
-    """Raises StorageBroken for errors of the file system."""
+    """Convert errors of the file system to StorageBroken."""
     try:
         yield
     except OSError as error:

@@ -16,7 +16,7 @@ FREE_SHARE = 10
 FREE_MIB = 3 * 1024
 """A disk is nearly full once less than a tenth of it is free, and less than this."""
 FULL_MIB = 16
-"""The same for a full disk. A container needs a few mebibytes to start."""
+"""A disk is full once less than this is free. A container needs a few mebibytes to start."""
 _MOST_FILES = 100_000
 
 
@@ -42,7 +42,7 @@ class Disk(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def disk_of(path: Path | str) -> Disk | None:
-    """None if the directory does not exist, or is not accessible."""
+    """Measure the disk of a directory. Returns None if the directory does not exist, or is not accessible."""
     try:
         usage, device = shutil.disk_usage(path), os.stat(path).st_dev
     except OSError:
@@ -70,7 +70,8 @@ def is_disk_unwritable(error: OSError) -> bool:
 
 
 def size_mib(path: Path | str) -> int:
-    """The space that a directory uses on its disk, rounded up. Of a very large one, only the first files count."""
+    """Measure the space that a directory uses on its disk, rounded up. In a very large directory, only the first files
+    count."""
     size = files = 0
     for folder, _, names in os.walk(path):
         for name in names:

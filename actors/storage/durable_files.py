@@ -16,7 +16,8 @@ from .reserve import release_reserve
 PRIVATE, PUBLIC = 0o600, 0o644
 """The modes of files that only their owner can read, and that everyone can."""
 _MAX_ATTEMPTS = 4
-"""An application may be faster at taking the space that was released."""
+"""How often a write is tried on a full disk, because an application may be faster at taking the space that was
+released."""
 
 
 def replace_file(file: Path, data: bytes, *, mode: int = PRIVATE, owner: tuple[int, int] | None = None) -> None:
@@ -34,8 +35,8 @@ def replace_file(file: Path, data: bytes, *, mode: int = PRIVATE, owner: tuple[i
 
 @contextmanager
 def replacing(file: Path, *, mode: int = PRIVATE, owner: tuple[int, int] | None = None) -> Iterator[BinaryIO]:
-    """An empty file, which takes the place of `file` once the block has ended and the content is on the disk. Until
-    then, no other user can read it. `owner` is a user and a group. Raises OSError."""
+    """Provide an empty file, which takes the place of `file` once the block has ended and the content is on the disk.
+    Until then, no other user can read it. `owner` is a user and a group. Raises OSError."""
     # A unique name, because there may be other writers, and the folder may contain a user's files.
     descriptor, temporary = mkstemp(dir=file.parent, prefix=f".{file.name[:40]}.", suffix=".new")
     try:

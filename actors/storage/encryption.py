@@ -26,7 +26,7 @@ class InvalidKey(ValueError):
 
 
 def new_key() -> str:
-    """A random key, as a line of text."""
+    """Generate a random key, as a line of text."""
     return urlsafe_b64encode(AESSIV.generate_key(8 * KEY_BYTES)).decode()
 
 
@@ -34,7 +34,7 @@ class Cipher:
     """Encrypts with the first of its keys, and decrypts with any of them. `id` says which one is first."""
 
     def __init__(self, keys: Sequence[str]) -> None:
-        """Raises InvalidKey."""
+        """Parse the keys, newest first. Raises InvalidKey."""
         self._ciphers: dict[str, AESSIV] = {}
         for number, text in enumerate(keys, 1):
             try:
@@ -55,12 +55,12 @@ class Cipher:
             raise StorageBroken(f"{file} is encrypted with the key {id}; add this key to the file that KEY_FILE names")
 
     def encrypt(self, data: bytes, place: bytes) -> bytes:
-        """With the newest key. `data` must not be empty."""
+        """Encrypt data for a place, with the newest key. `data` must not be empty."""
         return self._newest.encrypt(data, [place])
 
     def decrypt(self, data: bytes, place: bytes, id: str) -> bytes:
-        """What was encrypted for this place with that key, which `check` has found. Raises ValueError if it was
-        changed."""
+        """Decrypt data that was encrypted for this place with the key `id`, which `check` has found. Raises ValueError
+        if the data was changed."""
         try:
             return self._ciphers[id].decrypt(data, [place])
         except InvalidTag:

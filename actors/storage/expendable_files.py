@@ -15,8 +15,8 @@ _logger = logging.getLogger("raftyard")
 
 
 def read_expendable(file: Path, kind: type[T], *, if_lost: str) -> T | None:
-    """None if the file is missing or damaged. A damaged one is set aside, and reported with the consequence `if_lost`.
-    Raises OSError."""
+    """Read a file, or return None if it is missing or damaged. A damaged file is set aside, and reported with the
+    consequence `if_lost`. Raises OSError."""
     try:
         return msgspec.json.decode(file.read_bytes(), type=kind)
     except FileNotFoundError:

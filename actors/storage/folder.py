@@ -79,7 +79,7 @@ class HomeFile(msgspec.Struct, frozen=True, kw_only=True):
     counts_starts: bool = False
     """Whether `counts` is never behind by more than one start. Earlier versions updated it less often."""
     term: int = 0
-    """That of the last leader that decided what belongs here."""
+    """The term of the last leader that decided what belongs here."""
     removed_clusters: tuple[str, ...] = ()
     """In cluster 0: the removed clusters that may still have replicas on this host."""
 
@@ -116,7 +116,8 @@ class ClusterFolder:
 
     @property
     def _note(self) -> Path:
-        """Next to the folder, so that a missing folder is noticed. Names of clusters' folders never contain an @."""
+        """The file that says that this folder should exist. It is next to the folder, so that a missing folder is
+        noticed. The names of clusters' folders never contain an @."""
         return self.path.with_name(f"{self.path.name}@home")
 
     def _is_lost(self) -> bool:
@@ -124,7 +125,7 @@ class ClusterFolder:
         return not self._removed.exists() and (self._note.exists() or any(self.path.glob("*.sqlite")))
 
     def read(self) -> HomeFile:
-        """Raises StorageDamaged, or StorageBroken for an unknown format."""
+        """Read home.json. Raises StorageDamaged, or StorageBroken for an unknown format."""
         try:
             self._saved = read_checked(
                 self._home,
@@ -168,12 +169,12 @@ class ClusterFolder:
         self.counts = dict(home.counts)
 
     def note(self, name: str, value: object) -> None:
-        """Store something that may be lost. It is, if the disk is full."""
+        """Store a value that may be lost, as it is if the disk is full."""
         with suppress(OSError):
             write_checked(self.path / f"{name}.json", name, value, self._cipher)
 
     def noted(self, name: str, kind: type[T]) -> T | None:
-        """What was last stored under this name. None if it cannot be read."""
+        """Return what was last stored under this name, or None if it cannot be read."""
         try:
             file = self.path / f"{name}.json"
             return read_checked(file, name, kind, if_newer="", if_damaged="", cipher=self._cipher)
@@ -190,20 +191,20 @@ class ClusterFolder:
         least: int = 0,
         before_start: Callable[[int], None] = lambda _: None,
     ) -> SqliteStorage:
-        """The storage of a node. `initial` None: it was created before, so its file must exist. See SqliteStorage for
-        the others."""
+        """Open the storage of a node. If `initial` is None, it was created before, so its file must exist. See
+        SqliteStorage for the other arguments."""
         file = node_file(self.path, node)
         return SqliteStorage(file, cluster, node, initial, above, mend, least, before_start, self._cipher)
 
     def keys(self) -> dict[Path, str]:
-        """The encrypted files of nodes, each with the ID of its key."""
+        """List the encrypted files of nodes, each with the ID of its key."""
         files = [file for file in sorted(self.path.glob("*.sqlite")) if ".replaced-" not in file.name]
         found = {file: read_key(file) for file in files}
         return {file: key for file, key in found.items() if key}
 
     def incarnations(self, home: HomeFile) -> dict[str, int]:
-        """The incarnation of each storage. Raises StorageDamaged if one has started more often than `home` says, which
-        was written before each further start."""
+        """Read the incarnation of each storage. Raises StorageDamaged if one has started more often than `home` says,
+        which was written before each further start."""
         found = {}
         for node, known in home.counts:
             file = node_file(self.path, node)
@@ -217,13 +218,13 @@ class ClusterFolder:
         return found
 
     def forget(self, node: str) -> None:
-        """A node has left permanently, so its log is deleted. Raises StorageBroken."""
+        """Delete the log of a node that has left permanently. Raises StorageBroken."""
         with broken(f"{node_file(self.path, node)} could not be removed"):
             _remove(node_file(self.path, node))
 
     def set_aside(self, node: str) -> Path | None:
-        """A node starts again without data. Its file is renamed, and the new name is returned, or None if it does not
-        exist. Raises StorageBroken."""
+        """Rename the file of a node that starts again without data. Returns the new name, or None if there is no file.
+        Raises StorageBroken."""
         file = node_file(self.path, node)
         with broken(f"{file} could not be set aside"):
             if not file.exists():
@@ -268,7 +269,7 @@ class FolderInUse(StorageBroken):
 
 
 def _holder(owner: str) -> str:
-    """Who has the lock, from the process ID in its file."""
+    """Say who has the lock, from the process ID in its file."""
     if owner.isdigit() and not process_exists(int(owner)):
         return f"started by process {owner}, which has ended"
     return f"process {owner or 'unknown'}"
@@ -285,11 +286,11 @@ class DataFolder:
         tell_if_forked(self)
 
     def forked(self) -> None:
-        """A forked process inherits the lock, and would keep it when the owner has ended."""
+        """Release the lock in a forked process, which inherits it and would keep it after its owner has ended."""
         self.unlock()
 
     def lock(self) -> None:
-        """Raises StorageBroken with a message that says what to do."""
+        """Lock the directory. Raises StorageBroken with a message that says what to do."""
         if sqlite_version_info < OLDEST_SQLITE:
             oldest = ".".join(map(str, OLDEST_SQLITE))
             raise FolderUnusable(
@@ -320,20 +321,20 @@ class DataFolder:
             os.write(handle, f"{os.getpid()}\n".encode())
 
     def unlock(self) -> None:
-        """The lock also ends with the process, however that ends."""
+        """Release the lock. It also ends with the process, however that ends."""
         handle, self._lock = self._lock, None
         if handle is not None:
             os.close(handle)
 
     def cluster(self, cluster: str) -> ClusterFolder:
-        """The folder of a cluster, whether or not it exists."""
+        """Return the folder of a cluster, whether or not it exists."""
         name = _file_name(cluster)
         if name.lower() == LOCK:
             name = f"%{ord(name[0]):02X}{name[1:]}"  # No other ID is written like this.
         return ClusterFolder(self.path / name, self.cipher)
 
     def clusters(self) -> tuple[ClusterFolder, ...]:
-        """The clusters that are or should be here, ordered by name."""
+        """List the clusters that are or should be here, ordered by name."""
         if not self.path.is_dir():
             return ()
         names = {path.name.removesuffix("@home") for path in self.path.iterdir() if path.is_dir() or _is_note(path)}
@@ -341,10 +342,12 @@ class DataFolder:
         return tuple(folder for folder in folders if folder.exists())
 
     def disk_use(self) -> tuple[int, int] | None:
-        """The size of all files of clusters, and the free space of their disk, in bytes. None if the directory cannot
-        be read."""
+        """Return the size of all files of clusters, and the free space of their disk, in bytes. None if the directory
+        cannot be read."""
         try:
-            folders = [one.path for one in os.scandir(self.path) if one.is_dir() and not one.name.startswith(".")]
+            folders = [
+                entry.path for entry in os.scandir(self.path) if entry.is_dir() and not entry.name.startswith(".")
+            ]
             disk = shutil.disk_usage(self.path)
         except OSError:
             return None
@@ -356,7 +359,7 @@ def _is_note(path: Path) -> bool:
 
 
 def _size(folder: str) -> int:
-    """Of its files. Some may disappear meanwhile."""
+    """Add up the sizes of a folder's files, some of which may disappear meanwhile."""
     size = 0
     with suppress(OSError):
         for file in os.scandir(folder):
@@ -366,8 +369,8 @@ def _size(folder: str) -> int:
 
 
 def new_life() -> str:
-    """Distinguishes a member that starts without data from all others that ever had its name (`member_id`). Nothing
-    in the folder can be used for this, because it may be an older copy of itself."""
+    """Return a random text that distinguishes a member that starts without data from all others that ever had its name
+    (`member_id`). Nothing in the folder can be used for this, because it may be an older copy of itself."""
     return token_hex(4)
 
 
@@ -376,7 +379,7 @@ def node_file(folder: Path, node: str) -> Path:
 
 
 def _file_name(name: str) -> str:
-    """A file name that is unique and valid on all file systems."""
+    """Return a file name that is unique and valid on all file systems."""
     text = quote(name, safe="")
     if len(text) > LONGEST_NAME:
         # Deeply nested clusters have long IDs, and file systems allow 255 bytes.

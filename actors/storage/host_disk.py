@@ -46,7 +46,8 @@ class DataDisk:
         return ""
 
     def _write_probe(self) -> None:
-        """The same byte each time, so that a full disk cannot take the block away."""
+        """Write and sync one byte. It is always the same byte of the file, so that a full disk cannot take its block
+        away."""
         descriptor = os.open(self._folder / _PROBE, os.O_WRONLY | os.O_CREAT, 0o600)
         try:
             os.write(descriptor, b"\n")
@@ -76,7 +77,7 @@ class SimulatedDisk:
 
     @property
     def application_error(self) -> OSError | None:
-        """The same for programs without a reserve."""
+        """What a write of an application, which has no reserve, raises at the moment."""
         number = {"full": ENOSPC, "exhausted": ENOSPC, "read-only": EROFS}.get(self.fault)
         return None if number is None else OSError(number, os.strerror(number))
 

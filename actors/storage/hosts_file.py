@@ -37,7 +37,8 @@ class HostsFile(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def read(folder: Path, cipher: Cipher | None = None) -> HostsFile | None:
-    """None if this data does not belong to a cluster on several hosts. Raises StorageBroken, StorageDamaged."""
+    """Read the file, or return None if this data does not belong to a cluster on several hosts. Raises StorageBroken or
+    StorageDamaged."""
     try:
         return read_checked(
             folder / NAME,

@@ -82,7 +82,8 @@ def release_reserve(folder: Path, size: int, *, keeps: int = 0) -> bool:
 
 
 def _is_own_file(found: os.stat_result) -> bool:
-    """Others may write to a folder above the data directory."""
+    """Check that a file is a regular one that only this user has, because others may write to a folder above the data
+    directory."""
     return stat.S_ISREG(found.st_mode) and found.st_nlink == 1 and found.st_uid == user_id()
 
 

@@ -41,7 +41,7 @@ class SimulatedStorage:
     """The disk of one member. It outlives the actors that use it. `lose_power` simulates a power failure.
 
     `save`, `save_many` and `save_snapshot` write and sync. Through `unsynced`, they only write, and `sync` is
-    separate. It also has the faults of `disk`, which is that of its host.
+    separate. It also has the faults of `disk`, its host's disk.
     """
 
     def __init__(
@@ -190,7 +190,7 @@ class SimulatedStorage:
         return self._safe.content()
 
     def _walk(self, at: int = 0) -> list[tuple[int, bytes]]:
-        """(start, data) of each valid record up to the first invalid one."""
+        """List the start and the data of each valid record, up to the first invalid one."""
         found = []
         while (data := self._at(at)) is not None:
             found.append((at, data))
@@ -205,7 +205,7 @@ class SimulatedStorage:
         return data if 0 < length == len(data) and zlib.crc32(data) == crc else None
 
     def _read(self) -> tuple[list[bytes], int]:
-        """The valid records, and where they end. Raises StorageDamaged if a valid one follows an invalid one."""
+        """Return the valid records, and where they end. Raises StorageDamaged if a valid one follows an invalid one."""
         walked = self._walk()
         end = _end_of(*walked[-1]) if walked else 0
         if not walked or any(self._at(at) is not None for at in range(end + 1, len(self._file))):
@@ -222,7 +222,12 @@ class _Unsynced:
 
 
 def _record(value: Restored | tuple[Persist, ...] | tuple[Snapshot, int]) -> bytes:
-    kind = b"R" if isinstance(value, Restored) else b"P" if isinstance(value[0], Persist) else b"S"
+    if isinstance(value, Restored):
+        kind = b"R"
+    elif isinstance(value[0], Persist):
+        kind = b"P"
+    else:
+        kind = b"S"
     data = kind + msgspec.msgpack.encode(value)
     return _RECORD.pack(len(data), zlib.crc32(data)) + data
 
@@ -232,7 +237,7 @@ def _end_of(start: int, data: bytes) -> int:
 
 
 def _replay(records: Sequence[bytes], storage: MemoryStorage | None = None) -> MemoryStorage:
-    """The combined effect of records, either from the start of a file or on top of the earlier records' effect."""
+    """Apply records to a new storage, or on top of the earlier records in `storage`."""
     for record in records:
         if storage is None:
             storage = MemoryStorage(_RESTORED.decode(record[1:]))

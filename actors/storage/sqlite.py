@@ -39,7 +39,7 @@ FORMAT = 3
 and is converted when it is loaded. Newer formats are rejected with an explanation."""
 OLDEST_FORMAT = 2
 ENCRYPTED_FORMAT = 4
-"""The same tables, with encrypted payloads and snapshots."""
+"""Like `FORMAT`, but with encrypted payloads and snapshots."""
 
 LAST_FORMAT = 999
 """No version will ever write a higher format. Such a number, or 0, indicates damage, because it has no checksum."""
@@ -120,7 +120,7 @@ class SqliteStorage:
     incarnations of a new file start above `above`, which earlier members with the same name have not reached. `mend`
     says what to do about damage. A file with an incarnation below `least` is an older copy of itself. `before_start`
     is called with the present incarnation before that increases again. With a `cipher`, payloads and snapshots are
-    encrypted, from `load` on also those that were not, or with an earlier key.
+    encrypted. `load` also encrypts any that were stored unencrypted, or with an earlier key.
     """
 
     def __init__(
@@ -256,8 +256,8 @@ class SqliteStorage:
 
     @contextmanager
     def _transaction(self, *, is_one_statement: bool = False) -> Iterator[sqlite3.Connection]:
-        """A write, which is durable at the end of this block. After any error, nothing is used until the file is read
-        again. SQLite makes a single statement a transaction by itself."""
+        """Provide a transaction, which is durable at the end of this block. After any error, nothing is used until the
+        file is read again. SQLite makes a single statement a transaction by itself."""
         self._check_usable()
         assert self._database is not None
         try:
@@ -317,7 +317,7 @@ class SqliteStorage:
             database.execute(f"INSERT INTO log VALUES {placeholders}", list(chain.from_iterable(together)))
 
     def _put_snapshot(self, database: sqlite3.Connection, snapshot: Snapshot) -> None:
-        """Replaces any other snapshot."""
+        """Store a snapshot in place of any other."""
         index, data = snapshot.index, snapshot.data
         starts = range(0, len(data), PIECE_BYTES)
         pieces = [data[at : at + PIECE_BYTES] for at in starts]
@@ -333,8 +333,8 @@ class SqliteStorage:
         _put(database, "snapshot", mark)
 
     def _encrypt(self, database: sqlite3.Connection, restored: Restored, key: str) -> None:
-        """Replace everything by the same with this key. Afterwards, the files contain nothing that was encrypted with
-        another one, or not at all."""
+        """Encrypt everything with this key. Afterwards, the files contain nothing that is unencrypted, or encrypted
+        with another key."""
         database.execute("VACUUM")
         database.execute("PRAGMA secure_delete = ON")
         database.execute("BEGIN IMMEDIATE")
@@ -480,7 +480,7 @@ class SqliteStorage:
         return Snapshot(index=mark.index, term=mark.term, membership=mark.membership, data=data)
 
     def _pieces(self, database: sqlite3.Connection, mark: _Mark, start: int, end: int) -> bytes:
-        """The bytes of the snapshot from start to end, whose rows must exist and be unchanged."""
+        """Read the bytes of the snapshot from start to end, whose rows must exist and be unchanged."""
         found = []
         first = at = start - start % PIECE_BYTES
         rows = database.execute(
@@ -594,7 +594,7 @@ def _explain(path: Path, what: str, error: Exception) -> str:
 
 
 def _identity(name: str) -> tuple[int, int]:
-    """The file that currently has this name. Zeros if there is none."""
+    """Identify the file that currently has this name. Returns zeros if there is none."""
     try:
         found = stat(name)
     except OSError:
@@ -603,8 +603,8 @@ def _identity(name: str) -> tuple[int, int]:
 
 
 def read_incarnation(path: Path, node: str) -> int:
-    """The incarnation in the file of a node, without changing it. 0 if it is damaged or belongs to another node, which
-    `load` reports."""
+    """Read the incarnation in the file of a node, without changing it. 0 if it is damaged or belongs to another node,
+    which `load` reports."""
     with suppress(sqlite3.Error, ValueError, OSError), closing(_open_to_read(path)) as database:
         member = database.execute(_SELECT_FACT, ("member",)).fetchone()
         count = database.execute(_SELECT_FACT, ("incarnation",)).fetchone()
@@ -615,7 +615,7 @@ def read_incarnation(path: Path, node: str) -> int:
 
 
 def read_key(path: Path) -> str:
-    """The ID of the key with which the file of a node is encrypted. Empty if it is not, or cannot be read."""
+    """Read the ID of the key with which the file of a node is encrypted. Empty if it is not, or cannot be read."""
     with suppress(sqlite3.Error, ValueError, OSError), closing(_open_to_read(path)) as database:
         found = database.execute(_SELECT_FACT, ("key",)).fetchone()
         if _is_unchanged("key", found):
@@ -629,7 +629,7 @@ def _open_to_read(path: Path) -> sqlite3.Connection:
 
 
 def copy_storage(source: Path, target: Path) -> None:
-    """A consistent copy of storage that may be in use, through SQLite's backup API. Raises sqlite3.Error."""
+    """Make a consistent copy of storage that may be in use, through SQLite's backup API. Raises sqlite3.Error."""
     check_wal(source)
     with _open_to_read(source) as reading, sqlite3.connect(target) as writing:
         writing.execute(SYNC_DRIVE)

@@ -22,8 +22,8 @@ def read_text(path: Path) -> str:
 
 
 def read_pem(path: Path, label: str = "CERTIFICATE") -> str:
-    """The ASCII characters of a PEM file, whose comments may have any encoding. A binary file (DER) becomes a block
-    with this label. Raises OSError."""
+    """Read the ASCII characters of a PEM file, whose comments may have any encoding. A binary file (DER) becomes a
+    block with this label. Raises OSError."""
     data = path.read_bytes()
     if data.startswith(_DER):
         return f"-----BEGIN {label}-----\n{encodebytes(data).decode()}-----END {label}-----\n"

@@ -42,7 +42,7 @@ _FORMS: dict[type, _Form] = {
     time: _Form(109, time.isoformat, time.fromisoformat),
     timedelta: _Form(110, lambda span: [span.days, span.seconds, span.microseconds], lambda parts: timedelta(*parts)),
 }
-"""The codes are stored. Never change one."""
+"""How each type is stored. The codes are in stored data, so never change one."""
 _BY_CODE = {form.code: form for form in _FORMS.values()}
 
 

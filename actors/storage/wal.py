@@ -27,7 +27,7 @@ Words = npt.NDArray[np.uint32]
 
 
 def check_wal(database: Path) -> None:
-    """Raises StorageDamaged if the log next to the database is damaged before its last transaction."""
+    """Raise StorageDamaged if the log next to the database is damaged before its last transaction."""
     path = database.with_name(database.name + "-wal")
     try:
         content = path.read_bytes()
@@ -58,13 +58,13 @@ def _lost_transactions(content: bytes) -> bool:
 
 
 def _commits(content: bytes) -> int:
-    """The transactions in a log without a valid header, assuming the usual page size."""
+    """Count the transactions in a log without a valid header, assuming the usual page size."""
     size = FRAME_HEADER + PAGE
     return sum(any(content[at + 4 : at + 8]) for at in range(HEADER, len(content) - size + 1, size))
 
 
 def _has_later_transaction(failing: int, ours: npt.NDArray[np.bool_], commits: Words) -> bool:
-    """The invalid transaction ends at the next commit frame. No frame of this log may follow it."""
+    """Check whether a frame of this log follows the invalid transaction, which ends at the next commit frame."""
     rest = range(failing, len(ours))
     ends = next((number for number in rest if ours[number] and commits[number]), len(ours))
     return bool(ours[ends + 1 :].any())
@@ -79,8 +79,8 @@ def _is_header_sound(header: bytes, is_big: bool) -> bool:
 def _sound_frames(frames: npt.NDArray[np.uint8], heads: Words, content: bytes, is_big: bool) -> npt.NDArray[np.bool_]:
     """Whether each frame's checksum is valid, given the one in the previous frame.
 
-    The checksums are linear, so that of a frame is its own plus a multiple of the previous one. This allows checking
-    all frames at once.
+    The checksums are linear, so a frame's checksum is its own sum plus a multiple of the previous one. This allows
+    checking all frames at once.
     """
     order = ">u4" if is_big else "<u4"
     words = np.concatenate((frames[:, :8], frames[:, FRAME_HEADER:]), axis=1).copy().view(order).astype(np.uint32)
@@ -90,11 +90,11 @@ def _sound_frames(frames: npt.NDArray[np.uint8], heads: Words, content: bytes, i
 
 
 def _sums(words: Words, before: Words | None = None) -> Words:
-    """The running checksums of rows of words (an even number each), starting with the pairs `before`."""
-    one = np.zeros(len(words), np.uint32) if before is None else before[:, 0].copy()
-    two = np.zeros(len(words), np.uint32) if before is None else before[:, 1].copy()
+    """Compute the running checksums of rows of words (an even number each), starting with the pairs `before`."""
+    first = np.zeros(len(words), np.uint32) if before is None else before[:, 0].copy()
+    second = np.zeros(len(words), np.uint32) if before is None else before[:, 1].copy()
     columns = np.ascontiguousarray(words.T)
     for even in range(0, len(columns), 2):
-        one += columns[even] + two
-        two += columns[even + 1] + one
-    return np.stack((one, two), axis=1)
+        first += columns[even] + second
+        second += columns[even + 1] + first
+    return np.stack((first, second), axis=1)

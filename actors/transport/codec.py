@@ -70,7 +70,7 @@ FIRST_NAMES: dict[type, str] = {
 
 
 def sent_name(kind: type) -> str:
-    """The name that identifies a class in messages."""
+    """Return the name that identifies a class in messages."""
     return FIRST_NAMES.get(kind, kind.__name__)
 
 
@@ -87,7 +87,7 @@ class Unreadable(ValueError):
 
 
 def encode(to: str, message: Any) -> bytes:
-    """The frame for an actor. Raises Unreadable for classes that only exist within a process."""
+    """Encode a message for an actor as a frame. Raises Unreadable for classes that only exist within a process."""
     head = _HEADS.get(type(message))
     if head is None:
         raise Unreadable(f"{type(message).__name__} cannot be sent to another process")
@@ -95,7 +95,8 @@ def encode(to: str, message: Any) -> bytes:
 
 
 def decode(frame: bytes, sender: str) -> tuple[str, Any]:
-    """The recipient and the message, whose answer will return to the process of `sender`. Raises Unreadable."""
+    """Decode a frame to its recipient and its message, whose answer will return to the process of `sender`. Raises
+    Unreadable."""
     try:
         kind, to, body = frame.split(b"\0", 2)
         decoder = _DECODERS.get(kind)

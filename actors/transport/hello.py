@@ -12,7 +12,7 @@ from typing import NamedTuple
 FORMAT = 1
 """The newest message format that this version reads. A new one is only written once all hosts read it."""
 OLDEST_FORMAT = 1
-"""The oldest one."""
+"""The oldest message format that this version reads."""
 
 _HELLO = re.compile(r"(\d{1,9})-(\d{1,9}) ([!-~]{0,40})", re.ASCII)
 
@@ -29,12 +29,12 @@ class Hello(NamedTuple):
 
     @staticmethod
     def read(text: str) -> Hello:
-        """The result for unknown formats is compatible with no version."""
+        """Parse a greeting. If it is not understood, the result is compatible with no version."""
         found = _HELLO.fullmatch(text)
         return Hello("unknown", 0, 0) if found is None else Hello(found[3], int(found[1]), int(found[2]))
 
     def problem(self, other: Hello) -> str:
-        """Why another process cannot be understood, and what to do. Empty if it can."""
+        """Say why another process cannot be understood, and what to do. Empty if it can."""
         if self.oldest <= other.newest and other.oldest <= self.newest:
             return ""
         return (

@@ -77,7 +77,7 @@ class HostTable:
         self.replica_signs: Mapping[str, ReplicaSign] = {}
         """By host. Connectors outlive their servers, so this tells a missing server from a lost host."""
         self.conditions: Mapping[str, tuple[Condition, ...]] = {}
-        """By host, for those that have any. Written by HostConditions."""
+        """The conditions of each host that has any. Written by HostConditions."""
         self.fenced: tuple[str, ...] = ()
         """The stacks with copies that the fence of this host keeps stopped. Written by the Engine."""
         self._places: dict[str, str] = {}
@@ -110,7 +110,8 @@ class HostTable:
         return self.me in self.hosts.workers
 
     def check_controls(self, cluster: str) -> None:
-        """Raises Conflict if this host cannot change a cluster. Those that are replicas run here like on others."""
+        """Raise Conflict if this host cannot change a cluster. Nested clusters, whose nodes are replicas, can be
+        changed from every host."""
         if self.is_worker and "." not in cluster:
             apis = [host.describe_api() for host in self.hosts.all if host.api and not host.is_worker]
             hint = f"use the server of a host that votes{': ' if apis else ''}{', '.join(apis[:3])}"
@@ -122,13 +123,13 @@ class HostTable:
         return "0" in self.begun
 
     def hear_replicas(self, hosts: Iterable[str], now_ns: int) -> None:
-        """The connector says that these hosts have healthy replicas. Called by the threads of its engine."""
+        """Record the connector's report that these hosts have healthy replicas. Called by the threads of its engine."""
         earlier = {host: replace(sign, is_current=False) for host, sign in self.replica_signs.items()}
         self.replica_signs = earlier | dict.fromkeys(hosts, ReplicaSign(heard_ns=now_ns, is_current=True))
 
     def salt(self, starts: int) -> int:
-        """A number below 2**48 that is unique to this start of this host, for IDs that must differ even if the seeds
-        are equal."""
+        """Return a number below 2**48 that is unique to this start of this host, for IDs that must differ even if the
+        seeds are equal."""
         return (int(self.me, 16) << 16) + starts % 2**16 if self.me else 0
 
     def host_of(self, spec: NodeSpec) -> str:
@@ -143,8 +144,8 @@ class HostTable:
         return self.host_of(spec) == self.me
 
     def get(self, actor: str) -> str | None:
-        """The host of an actor that other hosts may send messages to. None for names that exist on every host, or on
-        none."""
+        """Return the host of an actor that other hosts may send messages to. None for names that exist on every host,
+        or on none."""
         if actor in self._places:
             return self._places[actor]
         if "@" in actor:
@@ -157,7 +158,7 @@ class HostTable:
         return self.me if is_everywhere else None
 
     def nodes_of(self, host: str | None) -> list[tuple[str, str]]:
-        """All nodes on a host, or on all of them, as (cluster, name)."""
+        """List all nodes on a host, or on all of them, as (cluster, name)."""
         names = [actor.split("/node/") for actor, place in self._places.items() if host in (None, place)]
         return [(cluster.partition("/")[2], node) for cluster, node in names]
 
@@ -176,20 +177,21 @@ class HostTable:
         is_news = elsewhere != self.elsewhere.get(cluster, ())
         has_nodes = bool(here or (elsewhere and cluster in self.begun))
         if has_nodes != (cluster in self.begun):
-            others = tuple([one for one in self.begun if one != cluster])
-            self.begun, is_news = (*others, cluster) if has_nodes else others, True
+            others = tuple([begun for begun in self.begun if begun != cluster])
+            self.begun = (*others, cluster) if has_nodes else others
+            is_news = True
         self._places = places
         if is_news:
             self.elsewhere = {**self.elsewhere, cluster: elsewhere}
             self.changed()
 
     def forget(self, cluster: str) -> None:
-        """A cluster was removed. The next one with its ID begins with other nodes."""
+        """Forget a cluster that was removed. The next cluster with its ID begins with other nodes."""
         self.place(cluster, (), ())
         self.elsewhere = {other: nodes for other, nodes in self.elsewhere.items() if other != cluster}
         self.changed()
 
     def leave(self) -> None:
-        """This host has left its cluster."""
+        """Record that this host has left its cluster."""
         self.has_left = True
         self.changed()

@@ -21,7 +21,7 @@ from .zeromq import FORMER, TRIAL, Guests, Peer, ZeroMQ
 
 SHARE_MS = 3_000
 TOLERATED = 3
-"""The other hosts may learn of a new host slightly later than the host itself."""
+"""How many rejections are not logged. The other hosts may learn of a new host slightly later than the host itself."""
 
 
 class HostTransport(ZeroMQ):
@@ -103,7 +103,7 @@ class HostTransport(ZeroMQ):
                 self.connect_to(peers, self._invited)
 
     def _listen_publicly(self) -> None:
-        """A host in a private network also accepts others at its public address, once one of them needs that."""
+        """Also listen at the public address. A host in a private network does this once another host needs it."""
         routes, own = self._routes, split(self._own.address)[0]
         others = [routes.ip_of(host.address) for host in self._others()] if remote_ip(own) and is_private(own) else []
         sources = [source_address(ip) for ip in others if _is_public(ip)]
@@ -152,7 +152,7 @@ class HostTransport(ZeroMQ):
         self._copied(address)
 
     def refusal(self, sender: str, to: str, message: Any) -> str:
-        """Workers may send less than others."""
+        """Say why a message is refused. Workers may send fewer kinds of messages than other hosts."""
         return worker_limits.refusal(sender, to, message, self._places.get) if sender in self._workers else ""
 
 

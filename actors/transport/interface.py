@@ -27,7 +27,7 @@ class Transport(Protocol):
         immediately are dropped and counted. Returns False if no other process has an actor with this name."""
 
     def problems(self) -> dict[str, str]:
-        """Why each unconnected peer is not connected."""
+        """Say why each unconnected peer is not connected."""
 
     def close(self) -> None:
         """Stop sending and receiving."""

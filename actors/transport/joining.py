@@ -51,7 +51,7 @@ class Token(NamedTuple):
 
     @staticmethod
     def read(text: str) -> Token:
-        """Raises InvalidRequest."""
+        """Parse a token. Raises InvalidRequest."""
         hint = "copy the whole command that the other host printed"
         try:
             version, key, secret = text.strip().split("-")
@@ -78,7 +78,7 @@ class JoinAnswer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def new_key() -> str:
-    """A private key, in ZeroMQ's text format."""
+    """Generate a private key, in ZeroMQ's text format."""
     return str(zmq.curve_keypair()[1].decode())
 
 
@@ -192,7 +192,7 @@ def _text(data: bytes) -> str:
 
 
 def _bytes(text: str, size: int) -> bytes:
-    """Raises ValueError."""
+    """Decode a text in base 32 to this many bytes. Raises ValueError."""
     data = b32decode(text.upper() + "=" * (-len(text) % 8))
     if len(data) != size:
         raise ValueError(f"{len(data)} bytes, not {size}")

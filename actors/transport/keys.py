@@ -17,7 +17,7 @@ class Keys:
     """The key pairs of all processes with the same secret. Anyone who knows the secret can act as any of them."""
 
     def __init__(self, secret: str) -> None:
-        """Raises InvalidRequest."""
+        """Derive the keys from a secret. Raises InvalidRequest."""
         if len(secret) < MIN_SECRET:
             raise InvalidRequest(
                 f"the secret must have at least {MIN_SECRET} characters, not {len(secret)}",
@@ -27,7 +27,7 @@ class Keys:
         self._root = hashlib.scrypt(secret.encode(), salt=b"raftyard transport 1", n=2**14, r=8, p=1, dklen=32)
 
     def private(self, address: str) -> bytes:
-        """In ZeroMQ's text format."""
+        """Return the private key of the process at this address, in ZeroMQ's text format."""
         key: bytes = z85.encode(hashlib.blake2b(address.encode(), key=self._root, digest_size=32).digest())
         return key
 

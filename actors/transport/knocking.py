@@ -1,4 +1,4 @@
-"""Tells a machine whose server does not work from one that cannot be reached."""
+"""Distinguishes a machine whose server does not work from a machine that cannot be reached."""
 
 from __future__ import annotations
 

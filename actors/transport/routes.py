@@ -1,7 +1,7 @@
 """At which IP address this host reaches each other one, if that is not the address in the log.
 
 A host in another network cannot use a private address. It tries the addresses from which the other host has connected,
-and those that third hosts use. A wrong guess does no harm, because only the right host has the key.
+and the addresses that third hosts use. A wrong guess does no harm, because only the right host has the key.
 """
 
 from __future__ import annotations
@@ -13,11 +13,12 @@ from ipaddress import IPv6Address, ip_address
 from .interface import split
 
 MAX_GUESSES = 4
-"""For each host."""
+"""How many addresses are tried for each host."""
 
 
 class Routes:
-    """Hosts are called by their HOST:PORT in the log. One thread at a time changes this, and any may read it."""
+    """The routes to other hosts, which are identified by their HOST:PORT in the log. One thread at a time changes this,
+    and any may read it."""
 
     def __init__(self, detours: Mapping[str, str] | None = None, public: str = "") -> None:
         self.detours = dict(detours or {})

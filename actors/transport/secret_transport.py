@@ -39,6 +39,6 @@ class SecretTransport(ZeroMQ):
         self.connect_to(self._peers_at(peers))
 
     def refusal(self, sender: str, to: str, message: Any) -> str:
-        """Clients may only send commands and questions."""
+        """Say why a message is refused. Clients may only send commands and questions."""
         is_allowed = not sender.startswith(CLIENT) or isinstance(message, Submit | QueryMachine | DescribeGroup)
         return "" if is_allowed else "clients may not send this"

@@ -23,8 +23,8 @@ _ALLOWED = frozenset(
         *(m.ReceiveVolume, m.VolumeChunk, m.ChunksTaken, m.CopyEnded, m.FindImage, m.SendImage),
     }
 )
-"""Answers, what the hosts exchange about published ports, volumes and images, and questions that show no secrets. No
-other host asks a worker for an image."""
+"""The messages that a worker may send: answers, what the hosts exchange about published ports, volumes and images, and
+questions that show no secrets. No other host asks a worker for an image."""
 
 _QUESTIONS = frozenset(
     {
@@ -42,8 +42,8 @@ PlaceOf = Callable[[str], str | None]
 
 
 def refusal(host: str, to: str, message: Any, place_of: PlaceOf) -> str:
-    """Why this worker may not send the message to that actor. Empty if it may. Nodes of nested clusters are replicas,
-    so they also vote on workers, and their cluster is controlled from there as well."""
+    """Say why this worker may not send the message to that actor. Empty if it may. Nodes of nested clusters are
+    replicas, so they also vote on workers, and their cluster is controlled from there as well."""
     cluster = to.partition("/")[2].partition("/")[0]
     if "." in cluster:
         return ""
@@ -52,7 +52,7 @@ def refusal(host: str, to: str, message: Any, place_of: PlaceOf) -> str:
         return place_of(m.node_actor(cluster, node)) == host
 
     def may_be_own(node: str) -> bool:
-        """A node that has just joined is not known everywhere yet."""
+        """Check whether a node may be this worker's. A node that has just joined is not known everywhere yet."""
         return place_of(m.node_actor(cluster, node)) in (host, None)
 
     match message:
@@ -87,7 +87,7 @@ def _refused_data(host: str, data: bytes, is_own: Callable[[str], bool]) -> str:
 
 
 def refused_command(host: str, command: c.Command, is_own: Callable[[str], bool]) -> str:
-    """The same for a command in the log. Workers join, move and leave with their own nodes."""
+    """Say why this worker may not add a command to the log. Workers may join, move and leave with their own nodes."""
     match command:
         case c.Authored(command=inner):
             return refused_command(host, inner, is_own)

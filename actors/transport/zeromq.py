@@ -48,9 +48,10 @@ MAX_TRIAL_MS = 30_000
 CONNECT_MS = 2_000
 """The delay before reconnecting to a peer that rejected this process's key."""
 HEARTBEAT_MS, SILENCE_MS = 2_000, 4_000
-"""A host that has lost power does not close its connections."""
+"""The interval of heartbeats, and the silence that ends a connection. A host that has lost power does not close its
+connections."""
 ACCEPTED_HEARTBEAT_MS = 20_000
-"""For connections that others have opened. Noticing their end only frees memory."""
+"""The interval of heartbeats on connections that others have opened. Noticing their end only frees memory."""
 GUEST_FRAME = 4_096
 SENDERS, REASONS = 10_000, 1_000
 """The number of connections and logged reasons to remember."""
@@ -97,8 +98,8 @@ class ZeroMQ:
         tolerated: int = 0,
         client_key: bytes | None = None,
     ) -> None:
-        for one in (address, *[peer.address for peer in peers.values()]):
-            split(one)
+        for endpoint in (address, *[peer.address for peer in peers.values()]):
+            split(endpoint)
         self.counts: dict[str, int] = {}
         self.copy_at = ""
         """Where another process with the key of this one runs, so that the others cannot distinguish them."""
@@ -171,7 +172,7 @@ class ZeroMQ:
         return socket
 
     def _listen(self) -> None:
-        """Raises PortInUse, InvalidRequest."""
+        """Open the port. Raises PortInUse or InvalidRequest."""
         self._router.curve_server = True
         self._router.heartbeat_ivl = ACCEPTED_HEARTBEAT_MS
         self._router.zap_domain = b"raftyard"
@@ -225,7 +226,7 @@ class ZeroMQ:
     # -- who the others are ----------------------------------------------------------------------------------
 
     def connect_to(self, peers: Mapping[str, Peer], guests: Sequence[Guests] = ()) -> None:
-        """From now on these are the other processes. Safe from any thread."""
+        """Connect to these processes, and to no others. Safe from any thread."""
         self._wanted = dict(peers)
         self._guests = {GUEST + guest.key.decode(): guest for guest in guests}
         socket, lock = self._change
@@ -379,7 +380,7 @@ class ZeroMQ:
         self._deliver(to, message)
 
     def refusal(self, sender: str, to: str, message: Any) -> str:
-        """Why a peer may not send this message to that actor. Empty if it may."""
+        """Say why a peer may not send this message to that actor. Empty if it may."""
         return ""
 
     def _is_from(self, message: Any, sender: str) -> bool:
@@ -406,17 +407,23 @@ class ZeroMQ:
         return None
 
     def called_from(self, peer: str, ip: str) -> None:
-        """A peer has connected from this IP address."""
+        """Called when a peer has connected from this IP address."""
 
     def answered(self, trial: str) -> None:
-        """A peer has answered at the address with this name, see TRIAL."""
+        """Called when a peer has answered at the address with this name, see TRIAL."""
 
     def _authenticate(self, request: list[bytes]) -> list[bytes]:
-        """ZeroMQ's ZAP 1.0."""
+        """Answer an authentication request, in ZeroMQ's protocol ZAP 1.0."""
         version, number, _, origin, _, mechanism, *credentials = request
         key = z85.encode(credentials[0]) if mechanism == b"CURVE" and credentials else b""
         guest = GUEST + key.decode()
-        known = guest if guest in self._guests else CLIENT if key == self._client_key else self._known.get(key)
+        known: str | None
+        if guest in self._guests:
+            known = guest
+        elif key == self._client_key:
+            known = CLIENT
+        else:
+            known = self._known.get(key)
         if known is not None:
             self.called_from(known, origin.decode(errors="replace"))
             return [version, number, b"200", b"", known.encode(), b""]
@@ -464,10 +471,11 @@ class ZeroMQ:
         self.copied(address)
 
     def copied(self, address: str) -> None:
-        """There is a copy of this process at that address. Repeated as long as it runs."""
+        """Called when there is a copy of this process at that address, and repeatedly as long as it runs."""
 
     def _redial(self) -> None:
-        """ZeroMQ does not retry after its key was rejected, but the peer may restart with another list."""
+        """Connect again to peers that have rejected the key. ZeroMQ does not retry, but a peer may restart with another
+        list."""
         turned_away, self._turned_away = self._turned_away, {}
         for peer in [peer for peer in turned_away if peer in self._links]:
             (socket, lock), address = self._links[peer], self._peers[peer].address

@@ -32,7 +32,7 @@ _REPORTED_S = 10.0
 def prepare_images(
     client: Client, sources: Sources, document: dict[str, Any], stack: str, options: DeliveryOptions, *, build: bool
 ) -> None:
-    """Build the images if the cluster runs containers, and upload those that it lacks; clusters that only simulate
+    """Build the images if the cluster runs containers, and upload the ones that it lacks; clusters that only simulate
     replicas need none. Without `build`, existing images are used. A changed image replaces the service's replicas, even
     if its name is the same. Raises RaftyardError."""
     delivery = ImageDelivery(client, stack, options)

@@ -61,7 +61,7 @@ def _names_of(name: str, service: Service) -> list[str]:
 
 
 def _has_single_host(client: Client) -> bool:
-    """With several hosts, a port has to answer on all of them."""
+    """Check whether the cluster has a single host. With several, a port has to answer on all of them."""
     try:
         return len(client.ask("GET", "hosts")["results"]) <= 1
     except NotPermitted:

@@ -16,7 +16,7 @@ from raftyard.api.client import Client
 from .server_facts import describe_host
 
 MAX_FILES = 100
-"""Of each mounted directory. That covers settings, and keeps `up` from reading a database."""
+"""How many files of each mounted directory are read. That covers settings, and keeps `up` from reading a database."""
 MAX_FILE_BYTES = 100_000
 MAX_NOTED = 1_000
 _SETTINGS = (".cf", ".cfg", ".cnf", ".conf", ".env", ".ini", ".toml", ".yaml", ".yml", "Caddyfile")

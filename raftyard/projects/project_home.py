@@ -48,7 +48,7 @@ def load_with_project_home(
 
 
 def _list_binds_in_use(client: Client, stack: str) -> Iterator[Bind]:
-    """Yield the mounts of the deployed stack, or else those of Compose's containers."""
+    """Yield the mounts of the deployed stack, or else the mounts of Compose's containers."""
     services = deployed_services(client, stack)
     for name, service in services.items():
         for mount in service["spec"].get("volumes", ()):

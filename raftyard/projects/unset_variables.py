@@ -83,7 +83,7 @@ def find_lost_variables(
     sources: Sources, stack: str, document: dict[str, Any], texts: Sequence[Text]
 ) -> dict[Text, list[str]]:
     """For texts that differ in the document, find the variables that had a value in them, but have none now. This
-    includes those with a default, such as `${PASSWORD:-example}`."""
+    includes variables with a default, such as `${PASSWORD:-example}`."""
     empty = _find_empty(sources, stack) if texts else []
     if not empty:
         return {}
@@ -119,7 +119,7 @@ def _find_empty(sources: Sources, stack: str) -> list[str]:
 
 
 def _find_silently_unset(sources: Sources, document: dict[str, Any]) -> set[str]:
-    """Find the unset variables that Compose does not report: optional ones, and those that are only passed on."""
+    """Find the unset variables that Compose does not report: optional ones, and variables that are only passed on."""
     names: set[str] = set()
     for service in document["services"].values():
         if isinstance(service, dict) and isinstance(service.get("environment"), dict):
@@ -133,7 +133,8 @@ def _find_silently_unset(sources: Sources, document: dict[str, Any]) -> set[str]
 
 
 def _is_kept_credential(place: Place, changes: Mapping[tuple[str, str], Any]) -> bool:
-    """The server keeps the stored credentials of backups. If an older one does not, its plan shows that."""
+    """Check whether this is a credential of backups that the server keeps. If an older server does not, its plan shows
+    that."""
     if place[1] != "backups" or place[3] not in ("password", "env", "to"):
         return False
     change = changes.get((place[0], "backups"))

@@ -45,7 +45,7 @@ class ClusterArchive(msgspec.Struct, frozen=True, kw_only=True):
     port: int
     settings: dict[str, str] = {}
     certificates_root: str = ""
-    """The content of that file."""
+    """The content of the file that CERTIFICATES_ROOT names."""
     has_key_file: bool = False
     local_images: tuple[str, ...] = ()
     """The pinned images that may be in no registry, which the state does not always reveal."""
@@ -69,7 +69,7 @@ def copy_states(clusters: Iterable[str], read_part: Callable[[str, int, int], Ma
 
 
 def portable_settings(settings: Settings) -> dict[str, str]:
-    """Write those that differ from their defaults as variables."""
+    """Write the portable settings that differ from their defaults as variables."""
     texts = {}
     for name in PORTABLE.split():
         value = getattr(settings, name.lower())

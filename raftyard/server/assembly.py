@@ -56,7 +56,7 @@ if TYPE_CHECKING:
 
 GRACE_S = 5.0
 SLOTS = 100
-"""For each node whose processors and memory are measured."""
+"""The slots of each node whose processors and memory are measured."""
 
 
 class Advice(NamedTuple):
@@ -93,9 +93,9 @@ class Assembly:
                 "set RUNTIME=container, or remove DASHBOARD_DOMAIN"
             )
         self.settings = settings
-        """With the generated token and the selected port."""
+        """The settings, with the generated token and the selected port."""
         self.token_file: Path | None = None
-        """Contains the token, if it was generated."""
+        """The file that contains the token, if it was generated."""
         self.host: HostProcess | None = None
         self.is_reachable = not is_loopback(settings.default_host)
         """Whether other machines can reach REST."""
@@ -257,7 +257,7 @@ class Assembly:
         return replace(websites, dashboard=route)
 
     def _find_disk(self) -> DataDisk | None:
-        """Only a server with real replicas probes its disk, and keeps a reserve."""
+        """Return the disk to watch. Only a server with real replicas probes its disk, and keeps a reserve."""
         if self._data is None or not self.runtimes.engines:
             return None
         return DataDisk(self._data.path, self.runtimes.engine_disks)

@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 
 
 def open_cipher(key_file: Path | None, data: Path, tell: Tell = log_notice) -> Cipher | None:
-    """None if nothing is encrypted. Creates the file for data that is not encrypted yet. Raises KeyUnusable."""
+    """Read the keys, or return None if nothing is encrypted. The file is created if the data is not encrypted yet.
+    Raises KeyUnusable."""
     known = {file: key for cluster in DataFolder(data).clusters() for file, key in cluster.keys().items()}
     if key_file is None:
         if known:

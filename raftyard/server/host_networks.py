@@ -62,7 +62,7 @@ def connect_engines(
 
 
 def network_key(file: Path) -> bytes:
-    """The secret of this host, which is generated when it is first needed. Raises StorageBroken."""
+    """Return the secret of this host, which is generated when it is first needed. Raises StorageBroken."""
     with broken(f"{file} cannot be used"):
         if not file.exists():
             replace_file(file, token_bytes(_KEY_BYTES))
@@ -103,8 +103,8 @@ class HostNetworks:
         self._releasing: set[str] = set()
 
     def is_ready(self) -> bool:
-        """Hosts with an older version could not follow the log. Docker Desktop and rootless engines may be unable to
-        run the connector, which is not worth a warning on a laptop."""
+        """Check whether networks can be used yet. Hosts with an older version could not follow the log. Docker Desktop
+        and rootless engines may be unable to run the connector, which is not worth a warning on a laptop."""
         if self.is_standalone:
             return not self._apis[self._machine].publishes_at
         claim = ClaimAddresses(host="", network="", range="")
@@ -114,7 +114,8 @@ class HostNetworks:
         return len(self._table.hosts.all) > 1 or len(self._apis) > 1
 
     def hear_serving(self, numbers: tuple[str, ...]) -> None:
-        """The hosts with these numbers have healthy replicas. A leader here then waits longer for their servers."""
+        """Record that the hosts with these numbers have healthy replicas. A leader here then waits longer for their
+        servers."""
         shares = self._table.hosts.networks.shares
         hosts = [share.host for share in shares if str(share.number) in numbers and not share.engine]
         self._table.hear_replicas(hosts, self._system.now_ns)
@@ -192,7 +193,7 @@ class HostNetworks:
         return self._apis[self._machine].publishes_at if self._machine else ""
 
     def _release_former_engines(self) -> None:
-        """Those that were removed from the settings cannot do so themselves."""
+        """Release the addresses of engines that were removed from the settings, and so cannot do that themselves."""
         for share in self._table.hosts.networks.shares:
             if share.host == self._table.me and share.engine not in self._apis:
                 for network in share.networks:

@@ -34,7 +34,7 @@ COPY_S = 1.0
 
 
 def new_secret() -> str:
-    """Of a token for joining."""
+    """Generate the secret of a token for joining."""
     return token_hex(16)
 
 
@@ -77,8 +77,8 @@ class HostProcess:
         self.table.changed = self._changed
 
     def refuse_copy(self) -> None:
-        """Two hosts with one identity could vote twice. Raises Conflict if the original runs, as far as this can be
-        found out quickly."""
+        """Raise Conflict if this host is a copy whose original runs, as far as that can be found out quickly. Two hosts
+        with one identity could vote twice."""
         until = monotonic() + COPY_S
         while self._file.former and not self._transport.copy_at and monotonic() < until:
             sleep(0.02)
@@ -116,13 +116,14 @@ class HostProcess:
         )
 
     def _keys(self) -> tuple[str, ...]:
-        """Tokens of hosts that have left still say to which cluster they belong."""
+        """Return the public keys of all hosts, including former ones, whose tokens still say to which cluster they
+        belong."""
         known = dict.fromkeys((*self._file.keys, *[host.key for host in self.table.hosts.all]))
         self._file = replace(self._file, keys=tuple(known)[-KEYS_KEPT:])
         return self._file.keys
 
     def _answer(self, host: HostRecord, secret: str) -> JoinAnswer:
-        """To a process that wants to join with this secret, on a thread of the transport."""
+        """Answer a process that wants to join with this secret. This runs on a thread of the transport."""
         table = self.table
         known = table.hosts.find(host.id)
         if known is not None and known.key == host.key:
@@ -148,10 +149,10 @@ class HostProcess:
                 self.table.routes.use(host.address, ip)
 
     def command(self, secret: str) -> str:
-        """With which others join that know the secret."""
+        """Return the command with which others join by using this secret."""
         token = Token(public_key(self._file.key).encode(), secret)
         return f"raftyard join {self._own.address} --token {token}"
 
     def close(self) -> None:
-        """Nothing is sent or received any more."""
+        """Stop sending and receiving."""
         self._transport.close()

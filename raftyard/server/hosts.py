@@ -48,8 +48,9 @@ class JoinFailed(CannotStart):
 
 
 def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder, tell: Tell) -> HostsFile:
-    """A member is started like a host that joins. Usually that is its first command again, which changes nothing. If
-    all hosts have new addresses, the command of one of them says where it is now, and it learns about the others."""
+    """Handle `raftyard join` on a host that is already a member. Usually that is just its first command again, which
+    changes nothing. If all hosts have new addresses, the command of another host says where that host is now, and this
+    one learns about the rest from it."""
     from raftyard.actors.transport.joining import Token, ask_to_join
 
     token = Token.read(order.token)
@@ -83,7 +84,7 @@ def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder
 def open_host(
     system: Live, settings: Settings, data: DataFolder | None, order: Found | Join | None, tell: Tell = log_notice
 ) -> HostProcess | None:
-    """This process as a host, if its data or the order says that it is one. Raises JoinFailed."""
+    """Open this process as a host, if its data or the order says that it is one. Raises JoinFailed."""
     try:
         file = None if data is None else hosts_file.read(data.path, data.cipher)
     except StorageBroken as error:

@@ -25,7 +25,8 @@ NAMES = "names: "
 """What the first line of the file begins with. The names follow, so that they are known without reading the
 certificate."""
 BEGIN, END = datetime(2020, 1, 1, tzinfo=UTC), datetime(2120, 1, 1, tzinfo=UTC)
-"""Clients compare the certificate itself. A machine that was off for years, or has a wrong clock, has to work, too."""
+"""The period of validity, which is so long because clients compare the certificate itself. A machine that was off for
+years, or has a wrong clock, has to work, too."""
 
 
 class CertificateBroken(CannotStart):
@@ -33,8 +34,8 @@ class CertificateBroken(CannotStart):
 
 
 def open_certificate(data: Path | None, address: str, public: str | None = None) -> ServerCertificate:
-    """The certificate of this server, which is created when there is none for this address to listen on, and for the
-    `public` one. Its key stays the same. Without a data directory, both are new with each start. Raises
+    """Return the certificate of this server. It is created if there is none that covers both the address to listen on
+    and the `public` one. Its key stays the same. Without a data directory, both are new with each start. Raises
     CertificateBroken."""
     if data is not None:
         return _opened(data / FILE, address, public)
@@ -69,7 +70,8 @@ def _opened(file: Path, address: str, public: str | None) -> ServerCertificate:
 
 
 def _created(names: Collection[str], former: str) -> str:
-    """A key and a certificate for it, in PEM. The key is that of the former text, if there is one."""
+    """Create a certificate, and return it with its key in PEM. The key is taken from the `former` text, if there is
+    one."""
     # Imported here, because it takes longer than the rest of the start, and is only needed once.
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
@@ -107,7 +109,7 @@ def _created(names: Collection[str], former: str) -> str:
 
 
 def _names(address: str, public: str | None) -> tuple[str, ...]:
-    """Everything that clients may call this server."""
+    """List all names by which clients may call this server."""
     own = interface_addresses() if address in ALL_ADDRESSES else [address]
     own += [public] if public else []
     host = socket.gethostname().lower()

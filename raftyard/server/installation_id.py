@@ -18,7 +18,7 @@ from raftyard.actors.storage.durable_files import PUBLIC, replace_file
 
 FILE = "id"
 EMPTY_ID = "id-is-empty"
-"""Exists if the empty ID is the right one. Earlier versions continued with it after a power cut."""
+"""This file exists if the empty ID is the right one. Earlier versions continued with it after a power cut."""
 _ID = re.compile(r"[0-9a-f]{12}")
 _CREATED_LATER = ("replicas", "volumes", "connector", "images.json", "network.key", "output.sqlite")
 
@@ -30,8 +30,8 @@ class _Process(msgspec.Struct):
 
 
 def installation_id(folder: Path, ids_of_containers: Callable[[], Iterable[str]] = tuple) -> str:
-    """The ID in the folder of the runtimes, which is generated for a new one. `ids_of_containers` are those of the
-    containers that were started from it. Raises StorageBroken."""
+    """Read the ID in the folder of the runtimes, or generate it for a new folder. `ids_of_containers` returns the IDs
+    on the containers that were started from that folder. Raises StorageBroken."""
     file = folder / FILE
     with broken(f"{file} cannot be used"):
         if not file.exists() and not any((folder / name).exists() for name in _CREATED_LATER):
@@ -45,7 +45,12 @@ def installation_id(folder: Path, ids_of_containers: Callable[[], Iterable[str]]
         if stored == "" and "" in in_use:
             replace_file(folder / EMPTY_ID, b"This installation has the empty ID.\n", mode=PUBLIC)
             return ""
-    state = "missing" if stored is None else "damaged" if stored else "empty"
+    if stored is None:
+        state = "missing"
+    elif stored:
+        state = "damaged"
+    else:
+        state = "empty"
     raise StorageDamaged(
         f"{file} is {state}, and without its ID, this installation cannot find its replicas and anonymous volumes; "
         f"{_remedy(file, in_use)}"
@@ -53,7 +58,7 @@ def installation_id(folder: Path, ids_of_containers: Callable[[], Iterable[str]]
 
 
 def stored_id(folder: Path) -> str | None:
-    """The ID in the folder of the runtimes, if it can be read and is intact."""
+    """Return the ID in the folder of the runtimes, if it can be read and is intact."""
     try:
         stored = (folder / FILE).read_text(encoding="ascii", errors="replace").strip()
     except OSError:

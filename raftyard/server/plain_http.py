@@ -14,25 +14,25 @@ TEXT = "This installation accepts only HTTPS from other machines, unless PLAIN_H
 
 
 class PlainHttp(NamedTuple):
-    """is_accepted: from other machines. is_decided: whether somebody has chosen that."""
+    """Whether plain HTTP from other machines `is_accepted`, and whether somebody has chosen that (`is_decided`)."""
 
     is_accepted: bool
     is_decided: bool
 
 
 def is_https_only(data: Path) -> bool:
-    """Whether this data directory was created by a version with HTTPS, or restored from such a one."""
+    """Whether this data directory was created by a version with HTTPS, or restored from such a directory."""
     return (data / FILE).exists()
 
 
 def mark(data: Path) -> None:
-    """Raises OSError."""
+    """Mark a data directory as one that only accepts HTTPS. Raises OSError."""
     replace_file(data / FILE, TEXT.encode(), mode=PUBLIC)
 
 
 def plain_http(setting: bool | None, data: DataFolder | None) -> PlainHttp:
-    """What applies to this server. Marks a new data directory as such, also while only this machine reaches the
-    server. Raises OSError."""
+    """Decide whether this server accepts plain HTTP. A new data directory is marked as HTTPS only, even while only this
+    machine reaches the server. Raises OSError."""
     if data is not None and not is_https_only(data.path) and not data.clusters():
         mark(data.path)
     if setting is not None:

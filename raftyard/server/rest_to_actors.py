@@ -85,7 +85,7 @@ class ActorClusters:
     # -- clusters -----------------------------------------------------------------------------------------------------
 
     def clusters(self) -> list[Answer]:
-        """All clusters, in the form that `cluster` returns with `stats`, ordered by ID."""
+        """List all clusters, in the form that `cluster` returns with `stats`, ordered by ID."""
         shown = []
         for cluster in self._ask(ORCHESTRATOR, ListClusters()):
             try:
@@ -97,7 +97,7 @@ class ActorClusters:
         return shown
 
     def cluster(self, cluster: str, view: interface.View, page: interface.Page) -> Answer:
-        """A cluster with its nodes, connections, services and leader."""
+        """Describe a cluster with its nodes, connections, services and leader."""
         last_seq = self._system.events.last_seq  # read first: the response includes the effect of all events up to it
         question = DescribeCluster(detail=view, offset=page.offset, limit=page.limit)
         shown: Answer = self.ask(cluster, question)
@@ -121,7 +121,7 @@ class ActorClusters:
     # -- logs ---------------------------------------------------------------------------------------------------------
 
     def logs(self, cluster: str, query: DescribeLogs) -> interface.LogLines:
-        """The output of replicas."""
+        """Read the output of replicas."""
         return _log_lines(query, self.ask(cluster, query))
 
     def logs_later(
@@ -151,7 +151,7 @@ class ActorClusters:
         return bool(shown["leader"])
 
     def metrics(self) -> interface.HostMetrics:
-        """What this host knows of all clusters."""
+        """Return what this host knows of all clusters."""
         known = []
         for cluster in self._ask(ORCHESTRATOR, ListClusters()):
             with suppress(NotFound, _Starting):
@@ -161,13 +161,13 @@ class ActorClusters:
     # -- events -------------------------------------------------------------------------------------------------------
 
     def event_log(self, cluster: str | None) -> interface.EventLog:
-        """The event log of the whole system."""
+        """Return the event log of the whole system."""
         if cluster is not None and cluster not in (known := self._ask(ORCHESTRATOR, ListClusters())):
             raise _no_cluster(cluster, known)
         return self._system.events
 
     def times(self) -> Answer:
-        """The clock that events are counted on, and its current time."""
+        """Describe the clock that events are counted on, and its current time."""
         return {"started_at": self._started_at, "now_ns": self._system.now_ns}
 
     def event_kinds(self) -> Collection[str]:
@@ -176,7 +176,7 @@ class ActorClusters:
     # -- requests -----------------------------------------------------------------------------------------------------
 
     def ask(self, cluster: str, message: Any, within_s: float = ANSWER_S) -> Any:
-        """The answer of a cluster's front door."""
+        """Send a message to a cluster's front door, and return the answer."""
         try:
             return self._ask(cluster_actor(cluster), message, within_s)
         except _Gone:
@@ -263,13 +263,13 @@ def _log_lines(query: DescribeLogs, page: Answer) -> interface.LogLines:
 
 
 def _utc(time_ns: int) -> str:
-    """RFC 3339, in nanosecond precision."""
+    """Format a time according to RFC 3339, with nanoseconds."""
     return f"{_utc_second(time_ns // 1_000_000_000)}.{time_ns % 1_000_000_000:09}Z"
 
 
 @lru_cache(1)
 def _utc_second(time_s: int) -> str:
-    """Cached, because lines of a log often have the same second."""
+    """Format a second. The result is cached, because lines of a log often have the same second."""
     return datetime.fromtimestamp(time_s, UTC).isoformat().removesuffix("+00:00")
 
 
@@ -294,7 +294,7 @@ def _wanted(request: NewCluster) -> tuple[AddNodeRequest, ...]:
 
 
 def _problem(error: BaseException, within_s: float) -> Problem:
-    """The response for an error of a cluster, or of the actors that it consists of."""
+    """Convert an error of a cluster, or of its actors, to a response."""
     match error:
         case MailboxFull():
             return Unavailable("too many requests are waiting", "retry in 1 s", retry_after_s=1)

@@ -18,7 +18,7 @@ WITHIN_S = 2.0
 
 
 def announce_restart(system: Live, engines: Iterable[Runtime]) -> None:
-    """Nothing is announced if an engine has stopped, and with it the replicas."""
+    """Announce the restart to the clusters, unless an engine has stopped, and with it the replicas."""
     thread = Thread(target=_announce, args=(system, engines), daemon=True)
     thread.start()
     thread.join(WITHIN_S)

@@ -91,14 +91,14 @@ class Runtimes(msgspec.Struct, frozen=True, kw_only=True):
 
             from .host_networks import connect_engines
 
-            engines = [one.networks for one in _all(self) if isinstance(one, DockerRuntime)]
+            engines = [runtime.networks for runtime in _all(self) if isinstance(runtime, DockerRuntime)]
             connect_engines(engines, system, table, settings, self.folder / "network.key")
 
 
 @contextmanager
 def open_runtimes(settings: Settings, tell: Tell = log_notice) -> Iterator[Runtimes]:
-    """The runtimes in the settings. Without a data directory, all replicas end with the block, because nothing could
-    find them again. Raises EngineRefused, StorageBroken."""
+    """Open the runtimes that the settings name. Without a data directory, all replicas end with the block, because
+    nothing could find them again. Raises EngineRefused, StorageBroken."""
     data = None if settings.data_dir is None else settings.data_dir.resolve()
     if not settings.runtime:
         yield Runtimes()
@@ -179,10 +179,12 @@ def _opened(settings: Settings, folder: Path, proxy: ProxyProcess) -> Runtimes:
 
 
 def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | None = None) -> Websites:
-    """The web server for domains, which only starts once there is one."""
+    """Set up the web server for domains, which only starts once there is one."""
     host = settings.web_host or published_at(settings)
     # Browsers may resolve names below localhost to either address.
-    hosts = tuple([one for one in (host, OTHER_FAMILY.get(host)) if one and (one == host or _is_own(one))])
+    hosts = tuple(
+        [address for address in (host, OTHER_FAMILY.get(host)) if address and (address == host or _is_own(address))]
+    )
     http_port, https_port = settings.web_ports
     addresses = WebAddresses(
         hosts=hosts,
@@ -216,7 +218,7 @@ def _open_dns(data: Path, address: str, http_port: int, public: str) -> DnsWorld
 
 
 def _is_own(address: str) -> bool:
-    """Whether this machine has an address."""
+    """Check whether this machine has this address."""
     with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as tried:
         try:
             tried.bind((address, 0))
@@ -228,7 +230,7 @@ def _is_own(address: str) -> bool:
 def _container_engines(
     settings: Settings, folder: Path, home: str, output: OutputStore
 ) -> tuple[DockerRuntime, dict[str, Runtime]]:
-    """The engine of this process, and those of single nodes. Raises EngineRefused."""
+    """Open the engine of this process, and the engines that individual nodes have. Raises EngineRefused."""
     # Imported only when used, because the SDK takes 0.2 s and 20 MiB.
     from raftyard.actors.runtimes.containers.client.address import EngineAddress, named_engine, usual_engine
     from raftyard.actors.runtimes.containers.client.api import Identity
@@ -272,7 +274,8 @@ def _make_private(data: Path) -> None:
 
 
 def describe(runtimes: Runtimes, within_s: float = DESCRIBE_S) -> str:
-    """The engines that run the replicas, or why they are unavailable. Does not wait longer than this for an answer."""
+    """Describe the engines that run the replicas, or say why they are unavailable. Waits at most `within_s` for their
+    answers."""
     usual = "start Docker or Podman, or set DOCKER_HOST; replicas wait until it answers"
     asked = {str(kind): (_KINDS[kind], runtime, usual) for kind, runtime in runtimes.engines.items()}
     for place, runtime in runtimes.node_engines.items():
@@ -283,17 +286,17 @@ def describe(runtimes: Runtimes, within_s: float = DESCRIBE_S) -> str:
     def ask(key: str, what: str, runtime: Runtime, if_away: str) -> None:
         said[key] = _described(what, runtime, if_away)
 
-    _run_together([partial(ask, key, *one) for key, one in asked.items()], within_s)
+    _run_together([partial(ask, key, *arguments) for key, arguments in asked.items()], within_s)
     return " and ".join(said.values())
 
 
 def _running(runtimes: Runtimes, within_s: float = DESCRIBE_S) -> int:
-    """How many real replicas run, as far as the engines say so within this time."""
+    """Count the real replicas that run, as far as the engines answer within this time."""
     counts: list[int] = []
 
     def count(runtime: Runtime) -> None:
         with suppress(EngineAway, EngineRefused):
-            counts.append(sum(one.state == "running" for one in runtime.list_replicas()))
+            counts.append(sum(replica.state == "running" for replica in runtime.list_replicas()))
 
     _run_together([partial(count, runtime) for runtime in _all(runtimes)], within_s)
     return sum(counts)
@@ -322,7 +325,7 @@ def _described(what: str, runtime: Runtime, if_away: str) -> str:
 
 
 def _end_for_good(runtimes: Runtimes) -> None:
-    """The program ends, whether or not its engines respond."""
+    """Remove all replicas, because the program is ending. It ends even if its engines do not respond."""
     everything = _all(runtimes)
     problems = dict.fromkeys(range(len(everything)), f"an engine has not answered for {END_S:g} s")
 
@@ -361,7 +364,7 @@ def _all(runtimes: Runtimes) -> list[Runtime]:
 
 
 def _ids_of_containers(settings: Settings, folder: Path) -> list[str]:
-    """The installation IDs on the containers that were started from this folder, if their engine answers."""
+    """List the installation IDs on the containers that were started from this folder, if their engine answers."""
     if "container" not in settings.runtime:
         return []
     from raftyard.actors.runtimes.containers.client.api import EngineFailure
@@ -370,7 +373,7 @@ def _ids_of_containers(settings: Settings, folder: Path) -> list[str]:
     from .user_engine import user_engine
 
     try:
-        return [one.home for one in left_containers(user_engine()) if Path(one.folder) == folder]
+        return [leftover.home for leftover in left_containers(user_engine()) if Path(leftover.folder) == folder]
     except (EngineAway, EngineRefused, EngineFailure):
         return []
 
@@ -382,13 +385,13 @@ def _end(runtime: Runtime) -> None:
     while seen := runtime.list_replicas():
         if time.monotonic() > until:
             raise EngineRefused(refusal or f"{len(seen)} replicas did not stop")
-        for one in seen:
-            if one.id not in ended and one.state == "running":
-                runtime.kill(one.id)
-            elif one.state != "running":
+        for replica in seen:
+            if replica.id not in ended and replica.state == "running":
+                runtime.kill(replica.id)
+            elif replica.state != "running":
                 try:
-                    runtime.remove(one.id)
+                    runtime.remove(replica.id)
                 except EngineRefused as error:  # Podman keeps a container while another one shares its network.
                     refusal = str(error)
-            ended.add(one.id)
+            ended.add(replica.id)
         time.sleep(0.05)

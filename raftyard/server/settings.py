@@ -51,7 +51,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     peer_port: int | None = None
     """Where other hosts of the cluster reach this one; None: the port before the orchestrator's."""
     node_port: int | None = None
-    """Of the first node of this process; None: the port after the orchestrator's."""
+    """The port of the first node of this process; None: the port after the orchestrator's."""
     default_host: str = "127.0.0.1"
     """The IP address to listen on. Any other than a loopback address requires a token."""
     peer_host: str | None = None
@@ -59,7 +59,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     public_host: str | None = None
     """The IP address for clients and hosts outside of this machine's network. Its provider may translate it."""
     server_names: tuple[str, ...] = ()
-    """Domain names by which clients call the server, such as that of a reverse proxy."""
+    """Domain names by which clients call the server, such as the name of a reverse proxy."""
     dashboard_domain: str = ""
     """The domain at which the web server for domains serves the dashboard and REST. Empty: it does not."""
     publish_host: str | None = None
@@ -67,10 +67,11 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     web_host: str | None = None
     """The IP address at which the domains of services answer. None: `publish_host`."""
     web_ports: tuple[int, int] = (80, 443)
-    """For HTTP and HTTPS."""
+    """The ports of domains for HTTP and HTTPS."""
     trusted_proxies: tuple[str, ...] = ()
-    request_log: bool = True
     """The networks of load balancers in front of domains, whose X-Forwarded-* headers are believed."""
+    request_log: bool = True
+    """Whether the requests to domains are logged."""
     certificates: str = ""
     """The ACME directory that issues certificates for domains. Empty: the cluster's own authority."""
     certificates_root: Path | None = None
@@ -122,30 +123,31 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def page_mode(settings: Settings) -> Page | Literal["secure"]:
-    """The mode of the dashboard. Where other machines can reach real services, changes need an encrypted connection."""
+    """Return the mode of the dashboard. Where other machines can reach real services, changes need an encrypted
+    connection."""
     is_local = ipaddress.ip_address(settings.default_host).is_loopback
     return settings.page or ("secure" if settings.runtime and not is_local else "full")
 
 
 def peer_host(settings: Settings) -> str:
-    """The IP address for other hosts. Empty if it has to be detected."""
+    """Return the IP address for other hosts. Empty if it has to be detected."""
     return settings.peer_host or ("" if settings.default_host in ALL_ADDRESSES else settings.default_host)
 
 
 def peer_port(settings: Settings) -> int:
-    """The port for other hosts: TCP for their servers, and UDP for their containers."""
+    """Return the port for other hosts: TCP for their servers, and UDP for their containers."""
     return settings.peer_port or settings.port - 1
 
 
 def own_ports(settings: Settings) -> tuple[int, ...]:
-    """The ports of REST, other hosts, domains and the first nodes."""
+    """List the ports of REST, other hosts, domains and the first nodes."""
     first = settings.node_port or settings.port + 1
     nodes = range(first, first + settings.nodes) if settings.nodes <= _MAX_NODES_WITH_PORTS else ()
     return settings.port, peer_port(settings), *settings.web_ports, *nodes
 
 
 def published_at(settings: Settings) -> str:
-    """The address of published ports that specify none."""
+    """Return the address of published ports that specify none."""
     return settings.publish_host or settings.default_host
 
 
@@ -204,12 +206,12 @@ def _one_domain(text: str) -> str:
 
 def _networks(text: str) -> tuple[str, ...]:
     try:
-        found = [ipaddress.ip_network(one, strict=False) for one in text.replace(",", " ").split()]
+        found = [ipaddress.ip_network(word, strict=False) for word in text.replace(",", " ").split()]
     except ValueError:
         found = []
     if not found or "%" in text:
         raise ValueError("expected IP addresses or networks, such as 10.0.0.0/8, separated by commas")
-    if not all(one.prefixlen for one in found):
+    if not all(network.prefixlen for network in found):
         raise ValueError("expected only the networks of your proxies; otherwise, visitors can choose their address")
     return tuple(map(str, found))
 
@@ -280,7 +282,7 @@ def _directories(text: str) -> tuple[str, ...]:
 
 
 def yes_or_no(text: str) -> bool:
-    """Raises ValueError."""
+    """Read a setting that is on or off. Raises ValueError."""
     if text.lower() not in ("1", "true", "yes", "0", "false", "no"):
         raise ValueError("expected 1 or 0")
     return text.lower() in ("1", "true", "yes")
@@ -328,7 +330,7 @@ _SETTINGS: dict[str, tuple[str, Callable[[str], _Value]]] = {
 
 
 def _check_node_ports(settings: Settings) -> None:
-    """Nodes listen on the ports after that of the server, and these must exist."""
+    """Check that there are enough ports after the server's, because the nodes listen on them."""
     last = settings.port + settings.nodes
     if settings.nodes <= _MAX_NODES_WITH_PORTS and last > MAX_PORT:
         raise SettingError(
@@ -339,8 +341,8 @@ def _check_node_ports(settings: Settings) -> None:
 
 
 def _misspelt(from_file: Mapping[str, str], env_file: Path) -> tuple[str, ...]:
-    """A warning for each name that is similar to a setting. Others are ignored, because .env may also serve other
-    programs."""
+    """Return a warning for each name that is similar to a setting. Others are ignored, because .env may also serve
+    other programs."""
     nearest = {name: nearest_word(name.upper(), _SETTINGS, 0.75) for name in from_file if name not in _SETTINGS}
     return tuple(
         f"{env_file}: {name} is not a setting and is ignored; did you mean {near}?"

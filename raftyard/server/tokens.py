@@ -29,8 +29,8 @@ class TokenNotStored(Exception):
 
 
 def stored_token(data: Path | None, port: int) -> tuple[str, Path]:
-    """(the token, the file that contains it while the server runs). With a data directory, it is the same after a
-    restart. Raises TokenNotStored, StorageBroken."""
+    """Return the token, and the file that contains it while the server runs. With a data directory, the token is the
+    same after a restart. Raises TokenNotStored, StorageBroken."""
     # Imported here, because every command of the client loads this module.
     from secrets import token_urlsafe
 
@@ -74,7 +74,7 @@ def findable_token(token: str, data: Path | None, port: int) -> Iterator[None]:
 
 
 def find_token(url: str, environ: Mapping[str, str] | None = None) -> str | None:
-    """The token of a server on this machine that runs as the same user. It is never sent to other servers."""
+    """Find the token of a server on this machine that runs as the same user. It is never sent to other servers."""
     parts = urlsplit(url)
     if parts.hostname not in _LOCAL or parts.port is None:
         return None
@@ -84,7 +84,8 @@ def find_token(url: str, environ: Mapping[str, str] | None = None) -> str | None
 
 
 def _network() -> str:
-    """What tells apart the networks of this machine, each of which has its own localhost. Empty without Linux."""
+    """Identify this process's network namespace, because each has its own localhost. Empty on systems other than
+    Linux."""
     try:
         return re.sub(r"\D", "", os.readlink("/proc/self/ns/net"))
     except OSError:
@@ -92,7 +93,7 @@ def _network() -> str:
 
 
 def _by_port(environ: Mapping[str, str], port: int, network: str | None = None) -> Path:
-    """The file for the server on this port of a network. Earlier versions did not distinguish networks."""
+    """Return the file for the server on this port of a network. Earlier versions did not distinguish networks."""
     state = environ.get("XDG_STATE_HOME") or Path(environ.get("HOME") or Path.home()) / ".local/state"
     network = _network() if network is None else network
     return Path(state) / "raftyard" / "-".join(filter(None, ("token", str(port), network)))

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def user_engine() -> EngineApi:
-    """Raises EngineRefused."""
+    """Connect to the engine that the user's `docker` command uses. Raises EngineRefused."""
     from raftyard.actors.runtimes.containers.client.address import usual_engine
     from raftyard.actors.runtimes.containers.client.api import EngineApi
 

@@ -6,7 +6,7 @@ from base64 import b64encode
 
 
 def key_pair(seed: bytes) -> tuple[str, str]:
-    """The private and the public key for 32 secret bytes, in the format of WireGuard."""
+    """Derive the private and the public key from 32 secret bytes, in the format of WireGuard."""
     from cryptography.hazmat.primitives.asymmetric.x25519 import (
         X25519PrivateKey,  # See `call_without_loading`.
     )

@@ -59,7 +59,7 @@ class ImageDelivery:
 
     @cached_property
     def _server_platform(self) -> str | None:
-        """None if the server is too old."""
+        """The platform that the server reports, or None if the server is too old."""
         try:
             return str(self._ask_plan({})["platform"])
         except TooOld:
@@ -80,7 +80,7 @@ class ImageDelivery:
         return user_engine()
 
     def inspect_image(self, name: str) -> dict[str, Any] | None:
-        """Return None if this machine has no engine, or that does not have the image."""
+        """Inspect an image. Returns None if this machine has no engine, or its engine does not have the image."""
         from raftyard.actors.runtimes.containers.client.api import EngineFailure
         from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
 

@@ -63,8 +63,8 @@ def keep_rolled_back_builds(client: Client, stack: str, services: Mapping[str, A
 
 
 def replace_undone_build(client: Client, stack: str, services: Mapping[str, Any]) -> bool:
-    """Give services their last build if the one on this machine has been rolled back, and return whether it has. Only
-    the releases know that of an upload, or after `down`."""
+    """Give services their last build if the one on this machine has been rolled back, and return whether it has. For an
+    upload, or after `down`, only the releases know this."""
     try:
         known = client.ask("GET", f"stacks/{stack}/releases").get("builds", {})
     except (Conflict, NotFound, NotPermitted, TooOld):

@@ -22,7 +22,8 @@ PART_BYTES = 1 << 20
 def upload_image(
     client: Client, stack: str, service: str, image: SavedImage, shared_layers: int, progress: UploadProgress
 ) -> None:
-    """Upload an image without so many of its lowest layers, or else with all. Raises RaftyardError."""
+    """Upload an image without its lowest `shared_layers`, or completely if the server needs them after all. Raises
+    RaftyardError."""
     try:
         for first in dict.fromkeys((shared_layers, 0)):
             if _send_layers(client, f"stacks/{stack}/uploads", service, image, first, progress):
