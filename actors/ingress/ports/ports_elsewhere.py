@@ -46,7 +46,7 @@ class PortsElsewhere:
     def __init__(self) -> None:
         self._heard: dict[str, tuple[int, OfferPorts]] = {}
         self._superseded: dict[str, set[PortKey]] = {}
-        """For each silent host, its ports that other hosts have served since. They close when these hosts close them."""
+        """The ports of each silent host that other hosts have served since. They close when these hosts close them."""
         self._removed_clusters: set[str] = set()
 
     def forget_cluster(self, cluster: str) -> None:
