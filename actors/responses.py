@@ -872,15 +872,20 @@ class StackWarning(TypedDict):
 
 
 class Danger(TypedDict):
-    """Something that a deployment, scaling, or the choice of a volume's copy, destroys or exposes."""
+    """Something that a change of services, or the choice of a volume's copy, destroys or exposes."""
 
     kind: str
-    """`service-removed`, `data-left`, `starts-empty`, `other-data`, `second-writer`, `backups-removed`,
-    `copies-removed`, `replicas-stop`, `domain-removed`, `guard-removed`, `tie-removed`, `direct-ports-removed`,
-    `port-opened`, `visitors-trusted`, `network-edited` or `networks-replaced`.
+    """`service-removed`, `data-left`, `data-deleted`, `starts-empty`, `other-data`, `second-writer`, `older-database`,
+    `older-program`, `job-returns`, `earlier-settings`, `backups-removed`, `copies-removed`, `replicas-stop`,
+    `domain-removed`, `domain-opened`, `guard-removed`, `credential-removed`, `older-credential`, `default-credential`,
+    `tie-removed`, `direct-ports-removed`, `port-opened`, `visitors-trusted`, `network-edited` or `networks-replaced`.
     `more` counts those after the first 100. New versions can add kinds."""
     service: str
     sentence: str
+    is_deleted: NotRequired[bool]
+    """Whether the data that it concerns is deleted, at once or after seven days."""
+    needs_confirm: NotRequired[bool]
+    """Whether a rollback with it is refused without `confirm`."""
 
 
 class StackDetail(StackSummary):
@@ -975,7 +980,7 @@ class StackRollback(TypedDict):
     changes: NotRequired[dict[str, str]]
     """By service, in words."""
     risks: NotRequired[list[str]]
-    """What needs `confirm`, with `to_release` or after an automatic rollback."""
+    """What needs `confirm`: the sentences of such dangers, and doubts about the target."""
     remarks: NotRequired[list[str]]
     """What it does differently than its target suggests: the guards and stops that it keeps, and what it repairs."""
     expired: NotRequired[list[str]]
@@ -988,7 +993,7 @@ class StackRollback(TypedDict):
     returns_to: NotRequired[dict[str, RestoredVersion]]
     """For each restored or changed service."""
     dangers: NotRequired[list[Danger]]
-    """What else it would destroy."""
+    """What it would destroy or expose."""
     undoing_backups: NotRequired[list[ReleaseBackupView]]
     """The backups from before the oldest release that it undoes. It does not restore them."""
 

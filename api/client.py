@@ -244,8 +244,8 @@ class Client(OutputVerbs):
     ) -> list[StackDetail]:
         """Return stacks to their newest release that worked and differs from what runs, or undo their removal.
 
-        `to_release` selects a release. If that changes a credential, or the image, volumes or backups of a service with
-        data, this raises Conflict, unless you `confirm`. The same applies after a complete automatic rollback.
+        `to_release` selects a release. Unless you `confirm`, this raises Conflict if the plan has `risks`, such as a
+        database's older image, other or deleted data, a removed job that returns, or opened access.
 
         `undo` is the `log_index` in the answer of `deploy`. Then only the release of that deployment is undone, and
         Conflict is raised if it has made none, or if a newer one exists."""

@@ -225,13 +225,15 @@ def _update(
 @service.command("rollback")
 @click.option("--to-version", type=click.IntRange(min=1), metavar="N", help="Roll back to this version.")
 @name_of("services", "names", nargs=-1, required=True)
+@_yes_option
 @with_wait
 @with_client
 def _rollback(
-    client: Client, names: tuple[str, ...], to_version: int | None, is_waiting: bool, timeout_s: float
+    client: Client, names: tuple[str, ...], to_version: int | None, is_agreed: bool, is_waiting: bool, timeout_s: float
 ) -> None:
     """Roll back services to the last version that worked, or undo their removal."""
-    roll_back_services(client, names, RollbackOptions(timeout_s if is_waiting else None, to_version=to_version))
+    options = RollbackOptions(timeout_s if is_waiting else None, to_version=to_version, is_agreed=is_agreed)
+    roll_back_services(client, names, options)
 
 
 @service.command("restart", hidden=True)

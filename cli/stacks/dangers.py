@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 import click
@@ -35,6 +35,29 @@ def confirm_dangers(planned: PlanView, name: str, verb: str = "Deploy") -> None:
     echo_dangers(planned["dangers"])
     if not click.confirm(f"{verb} {name} anyway?", err=True):
         raise Failed("nothing was changed")
+
+
+def has_warnings(plan: Mapping[str, Any]) -> bool:
+    """Check whether the plan of a rollback has anything to ask about."""
+    return bool(plan.get("dangers") or plan.get("risks"))
+
+
+def echo_rollback_warnings(plan: Mapping[str, Any]) -> None:
+    """Print the dangers of a rollback, and those of its risks that are no dangers."""
+    sentences = [danger["sentence"] for danger in plan.get("dangers", ())]
+    for sentence in dict.fromkeys([*sentences, *plan.get("risks", ())]):
+        echo_wrapped(f"warning: {printable(sentence)}", err=True)
+
+
+def confirm_rollbacks(plans: Sequence[Mapping[str, Any]], *, is_agreed: bool) -> None:
+    """Ask a terminal about any warning in these plans. A script only stops at their `risks`. Raises Failed."""
+    if is_agreed or not any(map(has_warnings, plans)):
+        return
+    if is_attended():
+        if not click.confirm("Roll back anyway?", err=True):
+            raise Failed("nothing was changed")
+    elif any(plan.get("risks") for plan in plans):
+        raise Failed("nothing was changed; to accept these risks, add --yes")
 
 
 def confirm_service_change(client: Client, name: str, change: dict[str, Any], verb: str) -> bool:

@@ -9,7 +9,7 @@ import pytest
 from project_in_place import project as project
 
 from raftyard.actors.errors import Conflict, InvalidRequest
-from raftyard.cli.stacks.commands import rollback
+from raftyard.cli.stacks import dangers
 from raftyard.projects.git_commit import find_commit
 
 pytestmark = pytest.mark.slow
@@ -67,7 +67,7 @@ def test_an_old_credential_only_returns_with_a_confirmation(shop, monkeypatch):
     with pytest.raises(Conflict, match="no longer be valid"):
         shop.client.rollback_stack("shop", to_release=1)
     assert "choose one of 1, 2" in shop.run("rollback 7", 1).stderr
-    monkeypatch.setattr(rollback, "is_attended", lambda: True)
+    monkeypatch.setattr(dangers, "is_attended", lambda: True)
     shop.run("rollback 1", 1, answer="n\n")
     assert shop.spec("web")["image"] == "app:2"
 

@@ -51,7 +51,7 @@ class Operator:
         if self.random.random() < 0.5:
             self.deploy()
         else:
-            self.run("stack", "rollback", self.stack)
+            self.run("stack", "rollback", "--yes", self.stack)
 
     def rename_and_forget_the_profile(self) -> None:
         self.redis = f"queue{self.orders}"

@@ -19,6 +19,7 @@ from ..access.other_clusters import OtherClusters
 from ..base.command_sender import CHANGE_S
 from ..base.part import Part, PartContext, kept
 from ..base.refusals import refusal
+from .consent import require_consent
 
 
 class OlderRollbacks(Part):
@@ -40,6 +41,7 @@ class OlderRollbacks(Part):
         self._sender.check_sender(command, by)
 
         def send(preview: RollbackPreview) -> Promise[StackDetail]:
+            require_consent(preview, is_confirmed=request.confirm)
             specs = msgspec.convert(preview["specs"], dict[str, ServiceSpec])
             permitted = kept(None) if by.stacks is None else self._others.check(stack, specs.items(), by)
             sent = permitted.then(lambda _: self._sender.change(command, by, about=STACK(stack)))

@@ -39,6 +39,7 @@ from ..base.command_sender import CHANGE_S
 from ..base.part import Part, PartContext, handles, kept
 from ..base.questions import Answers
 from ..base.refusals import refusal, unknown_stack
+from .consent import require_consent
 from .departures import Departures, without_leavers
 from .kept_settings import KeptSettings
 from .older_rollbacks import OlderRollbacks
@@ -105,9 +106,12 @@ class Releases(Part):
             return self._older.roll_back_service(request)
         self._sender.check_sender(commands.RestoreRelease(service=request.service), request.by)
 
+        def add_plan(plan: StackRollback, detail: ServiceDetail) -> ServiceDetail:
+            detail = detail | {"rollback": plan}
+            return detail | {"dangers": plan["dangers"]} if "dangers" in plan else detail
+
         def send(choice: RollbackChoice) -> Promise[ServiceDetail]:
-            sent = self._send(choice, request, SERVICE(request.service))
-            return sent.then(lambda detail: detail | {"rollback": choice["plan"]})
+            return self._send(choice, request, SERVICE(request.service)).then(partial(add_plan, choice["plan"]))
 
         wanted = RollbackRequest("", request.service, request.to_release, request.to_version, request.version)
         return self._choose(wanted, CHANGE_S).then(send)
@@ -160,9 +164,7 @@ class Releases(Part):
     def _send(
         self, choice: RollbackChoice, request: RollBackStack | RollBackService, about: TypedQuestion[T | None]
     ) -> Promise[T]:
-        if (risks := choice["plan"].get("risks")) and not request.confirm:
-            hint = "nothing was changed; to accept that, send `confirm`, or run `raftyard rollback` with --yes"
-            raise Conflict(" ".join(risks), hint=hint)
+        require_consent(choice["plan"], is_confirmed=request.confirm)
         command = commands.decode(b64decode(choice["command"]))
         assert isinstance(command, commands.RestoreRelease)
         specs = [(definition.name, definition.spec) for definition in command.services]

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ...errors import Conflict, NotFound
 from ...leader.answers.volumes import BACKUPS, VOLUME, VOLUMES
-from ...problems.dangers import list_choice_dangers
+from ...problems.dangers.volume_choices import list_choice_dangers
 from ...requests import (
     BackUpVolume,
     CancelVolumeMove,

@@ -6,8 +6,9 @@ from typing import cast, final
 
 from ... import responses
 from ...messages import Question
-from ...problems.dangers import list_dangers
-from ...scheduling.preview.plan_requests import StackPlanRequest
+from ...problems.dangers.comparison import list_dangers
+from ...problems.dangers.consent import list_risks
+from ...problems.dangers.proposals import Proposal
 from ...state.specs.redaction import spec_view
 from ...state.values.records import Refused
 from .kinds import QuestionKind, Source
@@ -27,13 +28,18 @@ def _preview_stack_rollback(source: Source, question: Question) -> RollbackPrevi
     except Refused as refusal:
         return {"code": refusal.outcome.code, "reason": refusal.outcome.reason}
     specs = {name: spec_view(spec, rules=source.state.rules) for name, spec in preview.specs.items()}
-    stack = source.state.stack(question.name or "")
-    keeps = [record.name for record in stack.services if record.name not in preview.removed] if stack else []
-    deployment = StackPlanRequest(name=question.name or "", services=tuple(preview.specs.items()), keeps=tuple(keeps))
-    dangers = [danger for danger in list_dangers(source.state, deployment) if danger["kind"] != "service-removed"]
+    proposal = Proposal(
+        stack=question.name or "",
+        action="rollback",
+        specs=preview.specs,
+        removes=frozenset(preview.removed),
+        keeps_replicas=frozenset(preview.specs),
+    )
     view = cast(RollbackPreview, preview._asdict() | {"specs": specs})
-    if dangers:
+    if dangers := list_dangers(source.state, proposal):
         view["dangers"] = dangers
+    if risks := list_risks(dangers):
+        view["risks"] = risks
     return view
 
 

@@ -10,15 +10,16 @@ import msgspec
 
 from ... import responses
 from ...messages import Question
-from ...problems.dangers import list_dangers, list_service_dangers
-from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
+from ...problems.dangers.comparison import list_dangers
+from ...problems.dangers.consent import list_risks
+from ...problems.dangers.proposals import propose_rollback
 from ...state.machine import ClusterState
 from ...state.releases.choice import RollbackRequest
 from ...state.releases.images import list_undone_builds
 from ...state.releases.listing import list_untested, state_release_outcome, state_version_outcome
 from ...state.releases.plans import Rollback
 from ...state.releases.reading import Timeline
-from ...state.releases.wording import describe_release, describe_rollback, list_doubts, list_remarks, list_risks
+from ...state.releases.wording import describe_release, describe_rollback, list_doubts, list_remarks
 from ...state.rules import Rules
 from ...state.services.image_lookups import is_local_image
 from ...state.values import commands
@@ -96,21 +97,15 @@ def _describe_plan(state: ClusterState, request: RollbackRequest, rollback: Roll
             if definition.name in changes
         },
     }
-    if request.to_release is not None:
-        plan["risks"] = [*list_risks(state.read_releases(request.stack, request.service), rollback)]
-    if doubts := list_doubts(rollback):
-        plan["risks"] = [*doubts, *plan.get("risks", ())]
     if remarks := [*list_remarks(rollback)]:
         plan["remarks"] = remarks
-    if command.is_whole_stack:
-        specs = tuple([(definition.name, definition.spec) for definition in command.services])
-        deployment = StackPlanRequest(name=command.stack, services=specs, keeps=command.keeps)
-        dangers = [danger for danger in list_dangers(state, deployment) if danger["kind"] != "service-removed"]
-    else:
-        change = ServicePlanRequest(name=command.service, spec=command.services[0].spec, keeps_replicas=True)
-        dangers = list_service_dangers(state, change) if state.service(command.service) else []
+    is_numbered = request.to_release is not None
+    dangers = list_dangers(state, propose_rollback(rollback, is_numbered=is_numbered))
     if dangers:
         plan["dangers"] = dangers
+    risks = [*list_doubts(rollback), *list_risks(dangers)]
+    if risks or is_numbered:
+        plan["risks"] = risks
     return plan
 
 

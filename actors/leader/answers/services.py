@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ... import responses
 from ...causes.delays import Delay
 from ...messages import Question
-from ...problems.dangers import list_stored_call_dangers
+from ...problems.dangers.calls import list_stored_call_dangers
 from ...scheduling.due_replacements import foresee_replacement
 from ...scheduling.placement.comparison import compare
 from ...standbys import sentences

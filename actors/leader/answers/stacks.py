@@ -8,8 +8,10 @@ import msgspec
 
 from ... import responses
 from ...messages import Question
-from ...problems.dangers import list_dangers, list_service_dangers
-from ...scheduling.preview.plan_requests import ServicePlanRequest, StackPlanRequest
+from ...problems.dangers.calls import list_call_dangers
+from ...problems.dangers.comparison import list_dangers
+from ...problems.dangers.proposals import propose_deployment, propose_service
+from ...scheduling.preview.plan_requests import CallPlanRequest, PlanRequest, ServicePlanRequest, StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
 from ...state.specs.service import is_temporary
@@ -71,10 +73,20 @@ def _read_stack_document(source: Source, question: Question) -> StoredDocument |
     return {"document": document, "variables": variables, "specs": specs}
 
 
+def list_planned_dangers(state: ClusterState, request: PlanRequest | None) -> list[responses.Danger]:
+    """List the dangers of a plan request. Only changes of services have any."""
+    match request:
+        case StackPlanRequest():
+            return list_dangers(state, propose_deployment(state, request))
+        case ServicePlanRequest():
+            return list_dangers(state, propose_service(state, request))
+        case CallPlanRequest():
+            return list_call_dangers(state, request.services)
+    return []
+
+
 def _list_deployment_dangers(source: Source, question: Question) -> list[responses.Danger]:
-    if isinstance(question.of, ServicePlanRequest):
-        return list_service_dangers(source.state, question.of)
-    return list_dangers(source.state, question.of) if isinstance(question.of, StackPlanRequest) else []
+    return list_planned_dangers(source.state, question.of)
 
 
 def _summarize_stack(state: ClusterState, stack: StackRecord) -> responses.StackSummary:

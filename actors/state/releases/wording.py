@@ -1,18 +1,12 @@
-"""Says what a release or a rollback changes, and which of that a user must confirm. The only values that appear are
-the names of images."""
+"""Says what a release or a rollback changes. The only values that appear are the names of images."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ..specs.service import ServiceSpec
-from ..specs.service_data import describe_data
-from ..specs.texts import texts_of
-from ..specs.volumes import Owner
 from ..tables.releases import ReleaseHistory
-from ..values.releases import REMOVED, RESCALED, Release, Version
+from ..values.releases import RESCALED, Release, Version
 from ..values.removals import Definition
-from .differences import list_differences
 from .doubts import Doubt, KeptChange, Rejection
 from .plans import Rollback
 
@@ -112,40 +106,3 @@ def _name_kept(fields: tuple[str, ...]) -> str:
     if "domains" in fields:
         return "passwords and allowed addresses"  # Its ports may have changed with them.
     return "number of replicas" if fields == RESCALED else describe_fields(fields, None)
-
-
-def list_risks(history: ReleaseHistory, rollback: Rollback) -> Iterator[str]:
-    """List what the world may have outgrown since an old release: its credentials, and how it treats data."""
-    definitions = {definition.name: definition for definition in rollback.command.services}
-    for name, fields in rollback.changes.items():
-        last = history.versions[name][-1]
-        if fields == REMOVED:
-            if _has_data(name, last):
-                yield f"{name} has data, and is removed."
-            continue
-        restored = definitions[name]
-        if credentials := _compare_credentials(last.spec, restored.spec):
-            yield f"{name} returns to earlier credentials, which may no longer be valid: {', '.join(credentials)}."
-        differences = list_differences(last.spec, restored.spec, (last.image, restored.image))
-        risky = [field for field in ("image", "volumes", "backups") if field in differences]
-        if risky and (_has_data(name, last) or _has_data(name, restored)):
-            yield f"{name} has data, which is not rolled back, and returns to its earlier {' and '.join(risky)}."
-
-
-def _has_data(name: str, version: Version | Definition) -> bool:
-    data = describe_data(version.spec, Owner(name, has_volumes=version.has_volumes))
-    return data.outlives_replica or bool(version.spec.backups)
-
-
-def _compare_credentials(before: ServiceSpec, after: ServiceSpec) -> list[str]:
-    """Name the fields whose credentials differ."""
-    old, new = _list_credentials(before), _list_credentials(after)
-    fields = [key[0].removeprefix("env.") for key in old | new if old.get(key) != new.get(key)]
-    return [*dict.fromkeys(fields)]
-
-
-def _list_credentials(spec: ServiceSpec) -> dict[tuple[str, ...], list[str]]:
-    in_texts = {
-        text.key: [text.value[start:end] for start, end in text.places] for text in texts_of(spec) if text.places
-    }
-    return in_texts | {(secret.target,): [secret.content] for secret in spec.secrets}

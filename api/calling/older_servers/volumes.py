@@ -25,6 +25,6 @@ def ask_choice_dangers(client: HttpClient, path: str, volume: VolumeSummary, nod
     try:
         return list(client.ask("GET", f"{path}/nodes/{node}")["dangers"])
     except TooOld:
-        from raftyard.actors.problems.dangers import list_choice_dangers
+        from raftyard.actors.problems.dangers.volume_choices import list_choice_dangers
 
         return list_choice_dangers(volume, node)

@@ -3,30 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 import click
 
-from raftyard.actors.errors import NotFound, NotPermitted
+from raftyard.actors.errors import Conflict, InvalidRequest, NotFound, NotPermitted
 from raftyard.actors.parsing.printable import printable
+from raftyard.api.calling.http_client import TooOld
 from raftyard.api.client import Client
 
 from ...client.declaring import name_of, with_client
 from ...client.lookups import current_project, find_service, find_stack
 from ...client.short_names import name_in_project
-from ...errors import Failed, Invalid
+from ...errors import Invalid
 from ...output.printing import Answer
 from ...output.release_backups import echo_restore_advice
 from ...output.release_words import group_changes
 from ...output.rollout import follow, follow_services, wait_options, with_wait
-from ..dangers import echo_dangers, is_attended
+from ..dangers import confirm_rollbacks, echo_rollback_warnings, has_warnings
 from ..options import with_selection
 from ..selection import Selection, require_project_name
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail
 
-_with_yes = click.option("-y", "--yes", "is_agreed", is_flag=True, help="Accept the risks that the plan names.")
+_with_yes = click.option("-y", "--yes", "is_agreed", is_flag=True, help="Accept the dangers that the plan names.")
 _with_dry_run = click.option("--dry-run", "is_dry_run", is_flag=True, help="Only show what would change.")
 
 
@@ -148,7 +150,7 @@ def roll_back_whole_stack(client: Client, name: str, version: int | None, option
     if options.is_dry_run:
         echo_restore_advice(plan.get("undoing_backups", ()), is_rolled_back=False)
         return
-    _confirm_risks([plan], options)
+    confirm_rollbacks([plan], is_agreed=options.is_agreed)
     deployed = client.ask(
         "POST", path, _make_body(plan, options), version=plan["version"] if version is None else version
     )
@@ -164,14 +166,13 @@ def roll_back_whole_stack(client: Client, name: str, version: int | None, option
 def roll_back_services(client: Client, names: Sequence[str], options: RollbackOptions) -> None:
     """Return each of these services to an earlier version."""
     plans: dict[str, Answer] = {}
-    if options.is_dry_run or options.to_release is not None:
-        for name in names:
-            path = f"services/{name}/rollback"
-            plans[name] = client.ask("GET", path, to_release=options.to_release, to_version=options.to_version)
-            _echo_plan(name, plans[name])
+    for name in names:
+        if plan := _plan_service(client, name, options):
+            plans[name] = plan
+            _echo_plan(name, plan)
     if options.is_dry_run:
         return
-    _confirm_risks([*plans.values()], options)
+    confirm_rollbacks([*plans.values()], is_agreed=options.is_agreed)
     changed = []
     for name in names:
         plan = plans.get(name, {})
@@ -191,25 +192,30 @@ def roll_back_services(client: Client, names: Sequence[str], options: RollbackOp
         raise click.exceptions.Exit(code)
 
 
+def _plan_service(client: Client, name: str, options: RollbackOptions) -> Answer | None:
+    """Return the plan of a service's rollback, if the user has to see it before anything changes."""
+    ask = partial(
+        client.ask, "GET", f"services/{name}/rollback", to_release=options.to_release, to_version=options.to_version
+    )
+    if options.is_dry_run or options.to_release is not None:
+        return ask()
+    try:
+        plan = ask()
+    except (Conflict, InvalidRequest, NotFound, NotPermitted, TooOld):
+        return None  # Older servers have no plan. Otherwise, the rollback itself fails, and says why.
+    return plan if has_warnings(plan) else None
+
+
 def _make_body(plan: Answer, options: RollbackOptions) -> Answer | None:
     if options.undo is not None:
         return {"undo": options.undo, "confirm": options.is_agreed or bool(plan.get("risks"))}
     # A rollback that is under way could succeed before this request arrives, which would then undo it.
     if release := options.to_release or (plan.get("continues") and plan["release"]):
         return {"to_release": release, "confirm": True}
-    if options.to_version is not None:
-        return {"to_version": options.to_version}
-    return {"confirm": True} if options.is_agreed or plan.get("risks") else None
-
-
-def _confirm_risks(plans: Sequence[Answer], options: RollbackOptions) -> None:
-    """Raise Failed unless the user accepts the risks of these plans, if they have any."""
-    if options.is_agreed or not any(plan.get("risks") for plan in plans):
-        return
-    if not is_attended():
-        raise Failed("nothing was changed; to accept these risks, add --yes")
-    if not click.confirm("Roll back anyway?", err=True):
-        raise Failed("nothing was changed")
+    body: Answer = {} if options.to_version is None else {"to_version": options.to_version}
+    if options.is_agreed or plan.get("risks"):
+        body["confirm"] = True
+    return body or None
 
 
 def _echo_target(service: Answer) -> None:
@@ -217,7 +223,7 @@ def _echo_target(service: Answer) -> None:
     if "stack" in service and plan.get("release"):
         _echo_plan(name, plan, service["stack"])
         return
-    echo_dangers(plan.get("dangers", ()))
+    echo_rollback_warnings(plan)
     if version := service.get("update", {}).get("restored_version"):
         image = service["spec"].get("image")
         click.echo(f"{name} returns to version {version}" + (f" ({image})" if image else ""))
@@ -237,6 +243,4 @@ def _echo_plan(subject: str, plan: Answer, stack: str = "") -> None:
         click.echo(f"  {printable(line)}")
     for remark in plan.get("remarks", ()):
         click.echo(printable(remark))
-    echo_dangers(plan.get("dangers", ()))
-    for risk in plan.get("risks", ()):
-        click.echo(f"warning: {printable(risk)}", err=True)
+    echo_rollback_warnings(plan)

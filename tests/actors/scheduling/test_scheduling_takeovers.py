@@ -3,10 +3,10 @@
 import pytest
 from control_loop import ControlLoop
 
+from raftyard.actors.leader.answers.stacks import list_planned_dangers
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.specs import merge
 from raftyard.actors.problems.clients import client_problems
-from raftyard.actors.problems.dangers import list_dangers
 from raftyard.actors.scheduling.preview.plan_requests import StackPlanRequest
 from raftyard.actors.state.specs.domains import sites_of
 from raftyard.actors.state.specs.service import has_docker_networks, has_docker_ports
@@ -43,7 +43,7 @@ class Shop(ControlLoop):
         read = read_stack("shop", {"services": services, "volumes": {"data": None}, "x-raftyard": top or {}})
         specs = tuple([(name, spec) for name, spec in read.services if name not in inactive])
         fields = {"name": "shop", "services": specs, "keeps_replicas": read.without_replicas, "keeps": inactive}
-        dangers = list_dangers(self.state, StackPlanRequest(**fields))
+        dangers = list_planned_dangers(self.state, StackPlanRequest(**fields))
         self.refusal = self.do(c.PutStack(**fields, like_compose=True)).reason
         return [danger["kind"] for danger in dangers]
 

@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 from control_loop import ControlLoop
 
+from raftyard.actors.leader.answers.stacks import list_planned_dangers
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.compose.writer import compose_file
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.parsing.specs import merge, read_spec
-from raftyard.actors.problems.dangers import list_dangers
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scheduling.preview.plan_requests import StackPlanRequest
 from raftyard.actors.state.machine import ClusterState
@@ -43,7 +43,7 @@ class Shop(ControlLoop):
         """Return the kinds of dangers."""
         read = read_stack("shop", {"services": {"web": PLAIN | (keys or {})}})
         fields = {"name": "shop", "services": read.services, "keeps_replicas": read.without_replicas}
-        dangers = list_dangers(self.state, StackPlanRequest(**fields))
+        dangers = list_planned_dangers(self.state, StackPlanRequest(**fields))
         outcome = self.do(c.Authored(author="", command=c.PutStack(**fields), stacks=stacks))
         assert outcome.ok, outcome.reason
         return [danger["kind"] for danger in dangers]

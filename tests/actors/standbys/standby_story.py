@@ -154,7 +154,7 @@ class StandbyStory:
         self.deploy(image=f"postgres:17.{len(self.told)}")
 
     def roll_back(self, _: str) -> None:
-        self.ask(RollBackService(service=SERVICE))
+        self.ask(RollBackService(service=SERVICE, confirm=True))
 
     def scale(self, _: str) -> None:
         self.deploy(deploy={"replicas": 0})

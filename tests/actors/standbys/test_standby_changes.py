@@ -111,7 +111,7 @@ def test_an_update_replaces_the_standbys_and_then_hands_over_and_so_does_a_rollb
         second = hosts.until_complete()
         assert second != first and hosts.database().group.epoch == 2
 
-        hosts.request(RollBackService(service=SERVICE))
+        hosts.request(RollBackService(service=SERVICE, confirm=True))
         assert replacements(hosts, "rollback_completed")[2:] == [second]
         hosts.until_complete()
         assert (hosts.database().group.epoch, hosts.network.copies) == (

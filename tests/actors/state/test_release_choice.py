@@ -5,8 +5,10 @@ import pytest
 from msgspec.structs import replace
 from released_stack import ReleasedStack
 
+from raftyard.actors.problems.dangers.comparison import list_dangers
+from raftyard.actors.problems.dangers.consent import list_risks
+from raftyard.actors.problems.dangers.proposals import propose_rollback
 from raftyard.actors.state.recovery import rewrite_specs
-from raftyard.actors.state.releases.wording import list_risks
 from raftyard.actors.state.services.removals import KEPT_MS
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.records import Refused
@@ -289,7 +291,7 @@ def test_credentials_and_services_with_data_are_risks(old, new, risk):
     shop = ReleasedStack()
     for spec in (old, new):
         shop.begin(web={"image": "1"} | spec)
-    told = " ".join(list_risks(shop.state.read_releases("shop"), shop.choose(to_release=1)))
+    told = " ".join(list_risks(list_dangers(shop.state, propose_rollback(shop.choose(to_release=1), is_numbered=True))))
     assert told.endswith(risk) and bool(told) == bool(risk)
     assert "hunter" not in f"{told} {shop.state.describe_changes('shop')}"
 

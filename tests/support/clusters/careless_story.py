@@ -158,19 +158,19 @@ class CarelessStory(FailingHosts):
         self.request(r.RemoveStack(stack="shop"))
 
     def roll_back_stack(self) -> None:
-        self.change(r.RollBackStack(stack="shop"))
+        self.change(r.RollBackStack(stack="shop", confirm=True))
 
     def roll_back_service(self) -> None:
         if record := self.state().service(f"shop_{self.file.web}"):
             versions = [version for version, _ in record.earlier]
             version = self.random.choice(versions) if versions and self.random.random() < 0.4 else None
-            self.change(r.RollBackService(service=record.name, to_version=version))
+            self.change(r.RollBackService(service=record.name, to_version=version, confirm=True))
 
     def bring_back_service(self) -> None:
         if removed := list(self.state()._tables.removed):
             name = self.random.choice(removed)
             print(f"          {name}")
-            self.change(r.RollBackService(service=name))
+            self.change(r.RollBackService(service=name, confirm=True))
 
     def free_volumes(self) -> None:
         for volume in (self.request(r.DescribeVolumes()) or {}).get("results", ()):

@@ -83,7 +83,11 @@ class ReleasedShop:
         return self.follow(self.deploy(self.services(release, flaw)))
 
     def begin_rollback(self, service: str = "") -> dict[str, Any]:
-        request = RollBackService(service=f"shop_{service}", confirm=True) if service else RollBackStack(stack="shop")
+        request = (
+            RollBackService(service=f"shop_{service}", confirm=True)
+            if service
+            else RollBackStack(stack="shop", confirm=True)
+        )
         return self.sim.ask(request, "roll back")
 
     def roll_back(self, service: str = "") -> dict[str, Any]:

@@ -13,13 +13,10 @@ from typing import TYPE_CHECKING, Protocol
 import msgspec
 
 from ....messages import DescribeState, Message, NodeAnswer, PlanRebalance
-from ....problems.dangers import list_call_dangers, list_dangers, list_service_dangers
 from ....scheduling.placement.measured_usage import Measured
 from ....scheduling.preview.local_images import LocalImages
 from ....scheduling.preview.plan_requests import (
-    CallPlanRequest,
     LossPlanRequest,
-    ServicePlanRequest,
     StackPlanRequest,
     SurvivalPlanRequest,
 )
@@ -34,6 +31,7 @@ from ..copies import pool_conditions
 from ..kinds import Value
 from ..rebalancing import even_plan_view
 from ..replacements import view_replacement
+from ..stacks import list_planned_dangers
 from ..standbys import database_conditions
 from .standby_plans import plan_with_standbys, survival_with_standbys
 from .state_copies import BackupCopies
@@ -136,11 +134,7 @@ class Previews:
             survival = survival_with_standbys(survival, databases)
             return survival_view(survival, leader.address_of) | {"voters": self._count_voters(1)}
         known = copy.stack(plan_request.name) if isinstance(plan_request, StackPlanRequest) else None
-        dangers = list_dangers(copy, plan_request) if isinstance(plan_request, StackPlanRequest) else []
-        if isinstance(plan_request, ServicePlanRequest):
-            dangers = list_service_dangers(copy, plan_request)
-        elif isinstance(plan_request, CallPlanRequest):
-            dangers = list_call_dangers(copy, plan_request)
+        dangers = list_planned_dangers(copy, plan_request)
         planned = yield from plan_slices(copy, plan_request, term, now_ms, measured, heirs)
         if isinstance(plan_request, LossPlanRequest):
             planned = images.correct_plan(planned, plan_request.nodes)

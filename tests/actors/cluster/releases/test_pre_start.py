@@ -91,7 +91,7 @@ def test_a_service_is_rolled_back_with_its_steps_and_nothing_else(image: str, be
     with Shop(nodes=1) as shop:
         first = shop.watch(release("shop:1", before, "cache:1"))
         shop.watch(release(image, after, "cache:2"))
-        shop.watch(RollBackService(service="shop_web"))
+        shop.watch(RollBackService(service="shop_web", confirm=before > after))
 
         services = shop.ask(DescribeStack(stack="shop"))["services"]
         images = {service["name"]: service["spec"]["image"] for service in services}

@@ -272,7 +272,7 @@ def play_history(seed):
             file = edit_file(edit_file(files[-1], random), random)
             try:
                 if step == "rollback":
-                    server.change_stack(RollBackStack(stack="shop"))
+                    server.change_stack(RollBackStack(stack="shop", confirm=True))
                     file = files[-2:][0]
                 elif step != "edit" and server.deployed:
                     server.down()

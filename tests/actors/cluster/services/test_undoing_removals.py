@@ -32,7 +32,7 @@ def deploy(yard, **services):
 
 
 def roll_back(yard, **options):
-    yard.ask(r.RollBackStack(stack="shop", **options))
+    yard.ask(r.RollBackStack(stack="shop", confirm=True, **options))
     yard.run(6)
 
 

@@ -54,10 +54,10 @@ def test_a_volume_that_was_handed_over_is_not_shared_by_a_rollback_but_by_a_depl
         yard.until_running(2)
         deploy(yard, old="", new="data:/data")
         assert watch_writers(yard, "shop_data") == 1
-        yard.ask(RollBackService(service="shop_old"))
+        yard.ask(RollBackService(service="shop_old", confirm=True))
         assert watch_writers(yard, "shop_data") == 1
         yard.ask(RemoveStack(stack="shop"))
-        yard.ask(RollBackStack(stack="shop"))
+        yard.ask(RollBackStack(stack="shop", confirm=True))
         assert watch_writers(yard, "shop_data") == 1
         deploy(yard, old="data:/data", new="data:/data")
         assert watch_writers(yard, "shop_data") == 2

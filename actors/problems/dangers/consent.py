@@ -1,0 +1,42 @@
+"""The one rule that says who is asked before a dangerous change.
+
+- Terminals and the dashboard ask about every danger, because somebody is there to answer.
+- Without them, what the user has written continues, and the answer lists its dangers.
+- A rollback is our choice, not the user's. So the server refuses it without `confirm` if it could cost data, or open
+  access. A return to a numbered release may go back a long way, and is refused for more reasons.
+
+Automatic rollbacks are not concerned: `scheduling/replacement.py` only allows them where they are safe, or asked for.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...responses import Danger
+from .proposals import Proposal
+
+_COSTS_DATA = ("older-database", "other-data", "starts-empty", "copies-removed", "job-returns")
+_OPENS_ACCESS = (
+    "port-opened",
+    "domain-opened",
+    "direct-ports-removed",
+    "visitors-trusted",
+    "guard-removed",
+    "credential-removed",
+)
+_MAY_BE_OUTDATED = ("older-program", "older-credential", "earlier-settings", "service-removed")
+
+
+def needs_confirm(proposal: Proposal, danger: Danger) -> bool:
+    """Decide whether the server refuses a change with this danger, unless the request has `confirm`."""
+    if not proposal.is_rollback:
+        return False
+    kind = danger["kind"]
+    if kind in _COSTS_DATA or kind in _OPENS_ACCESS or danger.get("is_deleted"):
+        return True
+    return proposal.action == "numbered-rollback" and kind in _MAY_BE_OUTDATED
+
+
+def list_risks(dangers: Iterable[Danger]) -> list[str]:
+    """Return the `risks` of a plan: the sentences of the dangers that need `confirm`."""
+    return [danger["sentence"] for danger in dangers if danger.get("needs_confirm")]

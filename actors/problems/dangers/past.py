@@ -1,0 +1,64 @@
+"""Which versions a service has had, and which of them have started, so that they may have written to its data."""
+
+from __future__ import annotations
+
+from ...state.machine import ClusterState
+from ...state.releases.reading import Timeline
+from ...state.tables import exit_history
+from ...state.tables.releases import ReleaseHistory, subject_of
+from ...state.tables.versions import capture_version
+from ...state.values.releases import Version
+from ...state.values.task_states import TaskState
+
+
+class Past:
+    """The releases of a stack, or else of a service outside of stacks."""
+
+    def __init__(self, state: ClusterState, stack: str, service: str) -> None:
+        self._timeline: Timeline | None = None
+        """Adds what the replicas show now. A removed service outside of stacks has none."""
+        if stack:
+            self._timeline = state.read_releases(stack)
+        elif state.service_table().find(service) is not None:
+            self._timeline = state.read_releases("", service)
+        self._history = self._timeline or state.release_history(subject_of("", service)) or ReleaseHistory()
+        self._services = self._timeline.services if self._timeline else {}
+
+    def list_versions(self, name: str) -> tuple[Version, ...]:
+        """List the versions of a service, oldest first. Under older log rules, only the current one is known."""
+        if name in self._history.versions:
+            return self._history.versions[name]
+        service = self._services.get(name)
+        return () if service is None else (capture_version(service, release=0),)
+
+    def list_started(self, name: str) -> list[Version]:
+        """List the versions of a service that have started, oldest first."""
+        return [version for version in self.list_versions(name) if self._has_started(name, version)]
+
+    def is_in_newest_release(self, name: str) -> bool:
+        """Check whether a service is still in the file, even if a command such as `down` has removed it."""
+        if not self._history.releases:
+            return True  # Nothing says otherwise.
+        newest = self._history.releases[-1]
+        return name in newest.services or name in newest.absent
+
+    def _has_started(self, name: str, version: Version) -> bool:
+        runs = version.runs
+        if runs.started_ms is not None or runs.crashes or runs.has_lasted:
+            return True
+        if version.progress == "worked" and version.trial != "due":
+            return True
+        service = self._services.get(name)
+        if self._timeline and service and service.number == version.service_number:
+            # A replica whose health check has yet to pass may be migrating its data.
+            replicas = self._timeline.tables.replicas_of(service).of_version(version.template)
+            if len(replicas.before(TaskState.STARTING)) < len(replicas):
+                return True
+            exits = exit_history.newest(service.history, exit_history.KEPT)
+            if ends := [task.state for task in exits if task.version == version.template]:
+                return any(end != TaskState.REJECTED for end in ends)
+            if version.template == service.next_template and not service.is_stopped:
+                return False
+        # Replicas that were stopped during their start leave no record, but they needed their image.
+        records_images = any(other.image for other in self.list_versions(name))
+        return bool(version.image) or not records_images
