@@ -22,6 +22,11 @@ STORED_BY_0_7 = """\
 1800000000000002 0:a1//api @10.0.0.2 2001:db8::7 api.test GET /%FF 200 0ms 80B
 1800000000000003 - - 203.0.113.7 other.test GET / 404 0ms 99B
 """
+COUNTED_BY_0_7 = bytes.fromhex(
+    "00d2496b0000000003000000010000000000000000000000000000000200000000000000000000000000000000000000"
+    "00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001"
+).ljust(128, b"\0")
+"""The first slot of a `.counts` file."""
 
 
 def line(number: int, owner: str = "0/shop/web", status: int = 200, took_ms: int = 4, state: str = "--") -> bytes:
@@ -140,3 +145,11 @@ def test_requests_errors_and_durations_are_counted_for_each_interval(tmp_path: P
     assert read(300) == [(0, 4, 1, {5: 2, 5_000: 1})]
     write(tmp_path, [line(16 * 60_000)])
     assert read(60) == [(60, 1, 0, {5: 1}), (960, 1, 0, {5: 1})], "the ring has come round"
+
+
+def test_the_counts_of_0_7_can_be_read(tmp_path: Path) -> None:
+    (tmp_path / "0,web.counts").write_bytes(COUNTED_BY_0_7)
+    asked = CountRequests(ref=0, reply_to="", name="", cluster="0", service="web", interval_s=60)
+    [(began_s, requests, errors, *took)] = read_counts(tmp_path, asked)
+    assert (began_s, requests, errors) == (1_800_000_000, 3, 1)
+    assert {ms: count for ms, count in zip(BOUNDS_MS, took, strict=True) if count} == {5: 2, 3_000: 1}
