@@ -195,7 +195,7 @@ def nearest_word(word: str, known: Iterable[str], min_similarity: float = 0.6) -
 
 
 def nearest(word: str, known: Iterable[str]) -> str:
-    """`; did you mean "heal"?`, or the valid words if none is similar."""
+    """Suggest the most similar word, as in `; did you mean "heal"?`, or list the valid words if none is similar."""
     words = list(known)
     near = nearest_word(word, words)
     return f"; did you mean {near!r}?" if near else f"; known are {', '.join(words)}"

@@ -95,7 +95,8 @@ class Rights:
         return any(service.startswith(f"{stack}_") and self._has(cluster, stack, service) for stack in stacks)
 
     def _has(self, cluster: str, stack: str, service: str) -> bool:
-        """Names do not tell: `shop_db_web` can be a service of `shop` or of `shop_db`."""
+        """Whether a service belongs to a stack. Names are ambiguous: `shop_db_web` can be a service of `shop` or of
+        `shop_db`."""
         try:
             shown = self._clusters.ask(cluster, DescribeStack(stack=stack))
         except NotFound:

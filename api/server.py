@@ -301,8 +301,8 @@ def _bound_socket(host: str, port: int) -> socket.socket:
 
 
 def _detect_lost_clients(listener: socket.socket) -> None:
-    """A stream without data would otherwise never notice that its client has lost power or its network. Accepted
-    connections inherit these options."""
+    """Turn on keep-alive probes, because a stream without data would never notice that its client has lost power or its
+    network. Accepted connections inherit these options."""
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in KEEPALIVE.items():
         with suppress(AttributeError, OSError):  # Not all systems have all of them.

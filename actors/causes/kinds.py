@@ -84,7 +84,7 @@ class Allowance(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def setting(self) -> str:
-        """`ALLOW_MOUNTS=/srv/www:/home/me/data`, quoted for the shell."""
+        """The setting that allows it, quoted for the shell: `ALLOW_MOUNTS=/srv/www:/home/me/data`."""
         if self.privileged:
             return "ALLOW_PRIVILEGED=1"
         # A colon separates paths, so one that contains it needs the directory above. Paths in other ones stay, because

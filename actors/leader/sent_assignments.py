@@ -47,11 +47,11 @@ class SentAssignments:
             self._confirmed[number] = version
 
     def note_ignored(self, number: int) -> None:
-        """A node has ignored what it was sent, so there is no answer to wait for."""
+        """Stop waiting for the answer of a node that has ignored its assignments."""
         if number < self._sent.size:
             self._sent[number] = NEVER
 
     def forget(self, number: int) -> None:
-        """A node's answer may have been lost, so its assignments are sent again."""
+        """Send a node's assignments again, because its answer may have been lost."""
         if number < self._confirmed.size:
             self._confirmed[number] = NEVER

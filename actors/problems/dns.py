@@ -13,7 +13,8 @@ CHECK_SETTINGS = "check the provider and the settings, which `raftyard dns add` 
 
 
 def provider_problem(zone: str, why: str, host: str = "") -> ProblemView:
-    """`why` may end with advice, after a semicolon. `host`: the address of a host that does not lead."""
+    """Report a fault of a DNS provider. `why` may end with advice, after a semicolon. `host` is the address of a host
+    that does not lead."""
     what, advice = split_advice(why)
     where = f" from {host}" if host else ""
     reason = sentence(advice or CHECK_SETTINGS)
@@ -23,7 +24,8 @@ def provider_problem(zone: str, why: str, host: str = "") -> ProblemView:
 def record_problems(
     records: Sequence[DnsRecordView], owners: Mapping[str, str], dead: Sequence[str], max_ttl_s: int
 ) -> Iterator[ProblemView]:
-    """`owners` has the host of each address, and `dead` are the addresses of hosts that do not answer."""
+    """Report wrong records. `owners` has the host of each address, and `dead` are the addresses of hosts that do not
+    answer."""
     for address in dead:
         if names := _names([record for record in records if address in record["addresses"]]):
             yield problem("dns-dead-host", domains=names, address=address)

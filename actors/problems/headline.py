@@ -52,7 +52,8 @@ def what_runs(activity: Activity) -> str:
 
 
 def sites_and_data(activity: Activity, *, with_domains: bool = True) -> str:
-    """`2 domains are served. 1 of 3 volumes has a backup.` Empty if there are neither domains nor volumes."""
+    """Sum up sites and data: `2 domains are served. 1 of 3 volumes has a backup.` Empty if there are neither domains
+    nor volumes."""
     (served, domains), (backed_up, volumes) = activity.get("domains", (0, 0)), activity.get("volumes", (0, 0))
     first = activity.get("first_backups", {})
     sentences = [
@@ -64,7 +65,7 @@ def sites_and_data(activity: Activity, *, with_domains: bool = True) -> str:
 
 
 def _share(count: int, total: int, noun: str, singular: str, plural: str) -> str:
-    """`No volume has`, `1 of 3 volumes has`, `3 volumes have`"""
+    """Begin a sentence about a share: `No volume has`, `1 of 3 volumes has` or `3 volumes have`."""
     if not count:
         return f"No {noun} {singular}"
     part = "" if count == total else f"{count:,} of "
@@ -149,7 +150,7 @@ def _sentences(
 
 
 def _together(severe: Sequence[ProblemView]) -> str:
-    """`In all, 2 services need attention.`"""
+    """Sum up several problems: `In all, 2 services need attention.`"""
     services = len({view["service"] for view in severe if "service" in view})
     clusters = len({view["cluster"] for view in severe if "cluster" in view})
     others = sum("service" not in view and "cluster" not in view for view in severe)

@@ -34,7 +34,7 @@ class Hostnames:
         self._nodes, self._addresses = nodes, addresses
 
     def of_node(self, node: str) -> str:
-        """`db1 (node_2)`"""
+        """Name a node with its host: `db1 (node_2)`."""
         return labelled(node, self._nodes.get(node, ""))
 
     def in_problem(self, problem: ProblemView) -> ProblemView:

@@ -12,7 +12,8 @@ from .words import sentence
 
 
 def network_problems(engines: Sequence[tuple[str, Mapping[str, str]]]) -> Iterator[ProblemView]:
-    """engines: the host of each, and the networks of its replicas, with the reason why they do not reach others."""
+    """Report networks that do not work across hosts. Each of the `engines` has its host, and the networks of its
+    replicas, each with the reason why it does not reach the other hosts."""
     places: dict[str, list[tuple[str, str]]] = {}
     for host, networks in engines:
         for network, why in networks.items():

@@ -16,7 +16,7 @@ from .words import some
 
 
 def node_problems(state: ClusterState, without_engine: Collection[str], activity: Activity) -> Iterator[ProblemView]:
-    """without_engine: nodes that answer, but whose own container engine does not."""
+    """Report the problems of nodes. The nodes `without_engine` answer, but their own container engine does not."""
     # For a broken node, the part that does not work is named instead.
     down = tuple([node.name for node in state.nodes() if node.status == "down" and node.health != "broken"])
     silent = tuple([name for name in down if name not in without_engine])
@@ -56,7 +56,7 @@ def problem_of_broken_engine(state: ClusterState, nodes: Mapping[str, EngineOuta
 
 
 def silence_problems(state: ClusterState, silent: tuple[str, ...], grace_s: int) -> Iterator[ProblemView]:
-    """silent: nodes that do not answer, and count as down after `grace_s`."""
+    """Report the `silent` nodes, which do not answer, and count as down after `grace_s`."""
     table, volume_table = state.node_table(), state.volume_table()
     volumes = tuple(
         [

@@ -153,7 +153,7 @@ def _first_start(service: ServiceFacts) -> Found:
 
 
 def _update(service: ServiceFacts) -> Found:
-    """Updates that were paused by a user are not a problem."""
+    """Report an update that has failed. If a user has paused it, that is no problem."""
     if service.update not in ("paused", "rollback_paused") or decode(service.update_message, PausedByRequest):
         return None
     reason = _explain_failure(service, _describe_versions(service))
@@ -497,7 +497,7 @@ _ENDED = ("exited", "ends-repeatedly", "stopped")
 
 
 def _is_down(service: ServiceFacts) -> bool:
-    """Replicas that keep ending do not count as running."""
+    """Whether no replica runs. Replicas that keep ending do not count as running."""
     all_end = service.loop is not None and service.loop.slots >= service.replicas
     return not service.is_job and (all_end or not service.running)
 
@@ -688,7 +688,8 @@ def _worst_loop(state: ClusterState, record: ServiceRecord, replicas: Tasks, now
 
 
 def _how(exit: Exit) -> str:
-    """`exit code 1`, or the first line of the reason. The exit code does not tell why a replica has never started."""
+    """Say how a replica has ended: `exit code 1`, or the first line of the reason. The exit code alone does not explain
+    why a replica has never started."""
     what = exit.reason.strip().partition("\n")[0]
     if exit.code is None:
         return describe(what)

@@ -58,7 +58,7 @@ def _no_primary(database: Condition) -> ProblemView | None:
 
 
 def _what_helps(database: Condition, away: Sequence[Member], left: Sequence[Member]) -> str:
-    """Hosts usually return with their data, so what discards data comes last."""
+    """Advise on a missing primary. Hosts usually return with their data, so steps that discard data come last."""
     volume = quote(database.volume)
     founder = None if database.founder is None else database.members[database.founder]
     if founder is not None and founder not in away:

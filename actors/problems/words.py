@@ -6,24 +6,24 @@ from collections.abc import Mapping, Sequence
 
 
 def counted(count: int, noun: str) -> str:
-    """`1 node`, `2,000 nodes`"""
+    """Count things: `1 node`, `2,000 nodes`."""
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 def are(count: int, noun: str) -> str:
-    """`1 node is`, `2 nodes are`"""
+    """Count things, with a verb: `1 node is`, `2 nodes are`."""
     return f"{counted(count, noun)} {'is' if count == 1 else 'are'}"
 
 
 def has(count: int, total: int, service: str) -> str:
-    """`web has`, or `2 of 3 replicas of web have`"""
+    """Begin a sentence about replicas: `web has`, or `2 of 3 replicas of web have`."""
     if count >= total:
         return f"{service} has"
     return f"{count:,} of {counted(total, 'replica')} of {service} {'has' if count == 1 else 'have'}"
 
 
 def span(seconds: float) -> str:
-    """`40 seconds`, `2 hours`"""
+    """Write a duration: `40 seconds`, `2 hours`."""
     for size, noun, most in ((1, "second", 120), (60, "minute", 120), (3_600, "hour", 48)):
         if seconds < size * most:
             return counted(max(1, round(seconds / size)), noun)
@@ -31,7 +31,7 @@ def span(seconds: float) -> str:
 
 
 def short_span(seconds: float) -> str:
-    """`40 s`, `3 min`, `2 h`, `5 days`, for tables."""
+    """Write a duration for a table: `40 s`, `3 min`, `2 h`, `5 days`."""
     for size, unit, most in ((1, "s", 60), (60, "min", 60), (3_600, "h", 48)):
         if seconds < size * most:
             return f"{int(seconds // size)} {unit}"
@@ -39,14 +39,15 @@ def short_span(seconds: float) -> str:
 
 
 def some(names: Sequence[str], noun: str = "node") -> str:
-    """`node_1`, `node_1 and node_2`, or `12 nodes`"""
+    """Name a few things, or count many: `node_1`, `node_1 and node_2`, `12 nodes`."""
     if len(names) > 3:
         return counted(len(names), noun)
     return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
 
 
 def describe_addresses(addresses: Mapping[str, Sequence[str]]) -> str:
-    """`web is published at localhost:80 and localhost:443, db is published at localhost:5432`"""
+    """Say where services answer: `web is published at localhost:80 and localhost:443, db is published at
+    localhost:5432`."""
     return ", ".join([f"{service} is published at {' and '.join(places)}" for service, places in addresses.items()])
 
 
@@ -59,5 +60,5 @@ def sentence(text: str) -> str:
 
 
 def mebibytes(mib: int) -> str:
-    """`800 MiB`, `1.5 GiB`"""
+    """Write a size: `800 MiB`, `1.5 GiB`."""
     return f"{mib} MiB" if mib < 1_024 else f"{mib / 1_024:,.1f} GiB"

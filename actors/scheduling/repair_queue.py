@@ -48,7 +48,7 @@ class RepairQueue:
         """The reasons for the last plan."""
 
     def look_again(self, state: ClusterState) -> None:
-        """Time has passed, and some replicas may have waited for that."""
+        """Examine the services again if any replica has been waiting for time to pass."""
         self._is_outdated |= state.depends_on_time()
         self._idle_slices = 0
 

@@ -105,7 +105,7 @@ def tell(tables: ClusterTables, change: Change, command: c.TellProblems) -> Outc
 
 
 def take_delivery(tables: ClusterTables, change: Change, command: c.ReportDelivery) -> Outcome:
-    """A receiver has got a notification, or has not answered for some time."""
+    """Record that a receiver has got a notification, or has not answered for some time."""
     notifying = tables.notifying
     known = next((receiver for receiver in notifying.receivers if receiver.name == command.receiver), None)
     if known is None:

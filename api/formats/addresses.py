@@ -17,7 +17,7 @@ def canonical_host(host: str) -> str:
 
 
 def in_url(host: str) -> str:
-    """An IPv6 address needs brackets in front of a port."""
+    """Write a host for a URL. An IPv6 address needs brackets in front of a port."""
     return f"[{host}]" if ":" in host and not host.startswith("[") else host
 
 

@@ -56,7 +56,7 @@ def loads_view(node: NodeDetail) -> Connections:
 
 
 def with_version(machines: MachineList) -> MachineList:
-    """A single process has no record of a host, which would contain its version."""
+    """Add the version of a single process, which has no record of a host to take it from."""
     for machine in machines["results"]:
         if machine["is_here"] and not machine["version"]:
             machine["version"] = build_version()

@@ -64,7 +64,7 @@ def problem_headers(problem: Problem) -> list[tuple[str, str]]:
 
 
 def status_line(status: int) -> str:
-    """`404 Not Found`"""
+    """Write a status line, such as `404 Not Found`."""
     return f"{status} {HTTPStatus(status).phrase}"
 
 
@@ -99,7 +99,7 @@ def _on_crash(req: Request, resp: Response, error: Exception, _params: dict[str,
 
 
 def _on_http_error(req: Request, resp: Response, error: falcon.HTTPError, _params: dict[str, Any]) -> None:
-    """Errors of Falcon itself, such as for a URL that is too long."""
+    """Answer Falcon's own errors, such as for a URL that is too long."""
     problem = Problem(error.description or error.title or "", code="refused", headers=dict(error.headers or {}))
     problem.status = error.status_code
     problem.title = HTTPStatus(error.status_code).phrase
@@ -120,6 +120,7 @@ def _unknown_path(path: str, templates: tuple[str, ...]) -> NotFound:
 
 
 def _filled(template: list[str], parts: list[str]) -> str:
-    """`/clusters/{cluster}/stats` with the requested cluster, so that only the misspelt word differs."""
+    """Fill a route such as `/clusters/{cluster}/stats` with the requested cluster, so that only the misspelt word
+    differs."""
     wanted = parts + template[len(parts) :]
     return "/".join(asked if known.startswith("{") else known for known, asked in zip(template, wanted, strict=False))

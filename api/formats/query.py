@@ -116,7 +116,7 @@ def verdict_wait_seconds(req: Request) -> float | None:
 
 
 def _names(req: Request, name: str) -> tuple[str, ...]:
-    """`?nodes=a,b`, or `?nodes=a&nodes=b`"""
+    """Read `?nodes=a,b`, or `?nodes=a&nodes=b`."""
     names = tuple([part for text in req.get_param_as_list(name) or () for part in text.split(",") if part])
     if not names:
         raise Malformed(f"{name} is empty", "omit it, or separate names by commas")
@@ -124,7 +124,7 @@ def _names(req: Request, name: str) -> tuple[str, ...]:
 
 
 def _log_range(req: Request) -> tuple[int | None, int | None]:
-    """`?log=10..20` by index, including both; `?log=10..` up to the newest."""
+    """Read `?log=10..20`, which includes both indexes, or `?log=10..`, which goes up to the newest entry."""
     text = req.get_param("log", required=True)
     if req.get_param("last") is not None:
         raise Malformed("log and last cannot be combined", "omit one of them")
@@ -140,7 +140,7 @@ def _log_range(req: Request) -> tuple[int | None, int | None]:
 
 
 def _last(req: Request) -> int:
-    """`?last=40`: the newest entries of the log."""
+    """Read `?last=40`, which selects the newest entries of the log."""
     last = _whole(req, "last", 0)
     if not 1 <= last <= MAX_LOG_ENTRIES:
         raise Malformed(f"last={last} is out of range", f"from 1 to {MAX_LOG_ENTRIES}")
@@ -148,7 +148,7 @@ def _last(req: Request) -> int:
 
 
 def _hours(req: Request) -> int:
-    """`?hours=24`"""
+    """Read `?hours=24`."""
     hours = _whole(req, "hours", 0)
     if not 1 <= hours <= MAX_HOURS:
         raise Malformed(f"hours={hours} is out of range", f"from 1 to {MAX_HOURS}")
@@ -156,7 +156,7 @@ def _hours(req: Request) -> int:
 
 
 def page(req: Request) -> Page:
-    """`?limit=50&offset=100`"""
+    """Read `?limit=50&offset=100`."""
     if not req.query_string:
         return Page()
     return Page(_whole(req, "offset", 0), _limit(req))
@@ -266,7 +266,7 @@ FIELDS = {
 def log_query(
     req: Request, service: str | None, task: int | None, now_ns: int, stacks: tuple[str, ...] | None = None
 ) -> DescribeLogs:
-    """`?tail=100&since=10m&search=TEXT&slot=2&previous=true`; `since` and `until` may also be times."""
+    """Read `?tail=100&since=10m&search=TEXT&slot=2&previous=true`. `since` and `until` may also be times."""
     text, search, is_previous = req.get_param("since"), req.get_param("search") or "", _flag(req, "previous")
     until = req.get_param("until")
     is_narrowed = bool(search) or text is not None or until is not None
@@ -299,17 +299,17 @@ def _tail(req: Request, default: int) -> int:
 
 
 def wants_pages(req: Request) -> bool:
-    """`?pages=true`"""
+    """Read `?pages=true`."""
     return _flag(req, "pages")
 
 
 def wants_errors(req: Request) -> bool:
-    """`?errors=true`"""
+    """Read `?errors=true`."""
     return _flag(req, "errors")
 
 
 def is_followed(req: Request) -> bool:
-    """`?follow=true`"""
+    """Read `?follow=true`."""
     return _flag(req, "follow")
 
 

@@ -124,7 +124,7 @@ def same_caller(find: Callable[[], T]) -> T:
 
 @contextmanager
 def without_deferring() -> Iterator[None]:
-    """Questions in this block wait in the thread: for blocks that hold a lock."""
+    """Make questions wait in their thread. This is for blocks that hold a lock."""
     passes: Passes | None = getattr(_thread, "passes", None)
     if passes is None:
         yield

@@ -68,7 +68,7 @@ class Loop(dict[int, Any]):
             self._wakeup.send()
 
     def check(self, thing: Any) -> None:
-        """`thing` may wait for something else than before. Can be used by any thread."""
+        """Check whether `thing` now waits for something else. Any thread may call this."""
         if _needs(thing) & ~self._watched.get(thing._fileno, 0):
             self.call(lambda: self._add_needs(thing))
 

@@ -107,7 +107,7 @@ def backup(folder: Path, file: Path, cipher: Cipher | None = None) -> str:
 
 
 def _copy_hosts(host: HostsFile, folder: Path) -> list[Copy]:
-    """No host has the data of all clusters, so its server asks their leaders."""
+    """Copy the clusters through the server, which asks their leaders, because no host has the data of all clusters."""
     own = host.hosts.find(host.id)
     if own is None:
         raise CannotCopy("this host is no longer part of its cluster; make the backup on another host")

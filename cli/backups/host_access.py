@@ -74,7 +74,8 @@ def _has_run(state: ClusterState, service: Service) -> bool:
 
 
 def _means_the_same(permission: Permission, state: ClusterState) -> bool:
-    """A link on this machine may lead anywhere. For a missing file, the engine would create an empty directory."""
+    """Whether a permission means the same on this machine. A link here may lead anywhere, and for a missing file the
+    engine would create an empty directory."""
     if permission.kind == "privilege" or permission.name.removeprefix("/var") in SOCKETS:
         return True
     is_awaited = any(contains(name, permission.name) for name in state.volume_table().places)

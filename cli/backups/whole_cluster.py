@@ -119,7 +119,7 @@ def _confirm(*, is_trial: bool, is_sure: bool) -> None:
 
 
 def _allow_repository(settings: dict[str, str], repository: str) -> dict[str, str]:
-    """A repository in a directory may be mounted elsewhere than before."""
+    """Allow a repository in a directory, which may be mounted elsewhere than before."""
     allowed = [path for path in settings.get("ALLOW_MOUNTS", "").split(os.pathsep) if path]
     if not repository.startswith("/") or any(contains(path, repository) for path in allowed):
         return settings

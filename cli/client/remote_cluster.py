@@ -58,7 +58,7 @@ class Api(HttpClient):
         return {host["hostname"]: host["nodes"][0] for host in single if names[host["hostname"]] == 1}
 
     def has_real_replicas(self) -> bool:
-        """Servers that do not say so are assumed to."""
+        """Whether the cluster has real replicas. That is assumed if the server does not say."""
         return not self.ask("GET", "stats", limit=1).get("is_simulated", False)
 
     def last_seq(self) -> int:
@@ -101,7 +101,7 @@ class RemoteCluster(Actor):
             self._listener.start()
 
     def on_stop(self) -> None:
-        """Requests in progress are not waited for."""
+        """Stop without waiting for requests in progress."""
         self._ended.set()
         self._pool.shutdown(wait=False, cancel_futures=True)
 

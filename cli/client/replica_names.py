@@ -22,8 +22,8 @@ _PATIENCE_S = 3.0
 
 
 def service_and_slot(client: Client, name: str) -> tuple[str, int | None]:
-    """`web.2` is replica 2 of web, unless a service has that name. The only replica of a service with a canary is
-    `web.1`, although each update changes its slot."""
+    """Split a name into service and slot. `web.2` is replica 2 of web, unless a service has that name. The only replica
+    of a service with a canary is `web.1`, although each update changes its slot."""
     name = full_service_name(client, name)
     replica = REPLICA.fullmatch(name)
     if replica is None or find_service(client, name):

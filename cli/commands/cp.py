@@ -88,7 +88,7 @@ def _send(client: Client, source: str, target: _Place) -> None:
 
 
 def _of_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
-    """Users of this machine mean nothing in the replica."""
+    """Give a file to root, because this machine's users mean nothing in the replica."""
     member.uid = member.gid = 0
     member.uname = member.gname = ""
     return member

@@ -18,7 +18,7 @@ from ..errors import Invalid
 
 
 def variables(given: tuple[str, ...]) -> dict[str, str]:
-    """Options of the form NAME=VALUE, or NAME for the value that it has here."""
+    """Read options of the form NAME=VALUE. A bare NAME gets the value that it has here."""
     found = {}
     for text in given:
         name, sign, value = text.partition("=")

@@ -95,7 +95,7 @@ class ServiceChange(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def _site(domain: str | dict[str, Any]) -> str:
-    """`shop.example.com/api`, whatever port it leads to."""
+    """Identify a site, such as `shop.example.com/api`, whatever port it routes to."""
     from raftyard.actors.parsing.domains import spelled_out
 
     found: Any = spelled_out(domain)

@@ -47,7 +47,7 @@ def _look_up(table: Mapping[str, str], word: str) -> str:
 
 
 def _advise_on_verb(path: str, group: click.Command, word: str) -> str:
-    """Tokens are created, but certificates are added."""
+    """Suggest a group's own verb for a synonym: tokens are created, for example, but certificates are added."""
     synonyms = next((verbs for verbs in advice.SYNONYMS if word in verbs), ())
     known = [verb for verb in synonyms if path and isinstance(group, click.Group) and verb in group.commands]
     return f"use `raftyard {path} {known[0]}`" if known else ""

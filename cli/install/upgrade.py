@@ -110,7 +110,8 @@ def _problems(client: Client) -> list[ProblemView]:
 
 
 def _is_same_problem(old: ProblemView, new: ProblemView) -> bool:
-    """A warning stays the same if its figures change, or if the new version words it differently."""
+    """Whether two problems are the same. A warning stays the same if its figures change, or if the new version words it
+    differently."""
     is_same_subject = all(old.get(field) == new.get(field) for field in ("cluster", "service", "nodes", "about"))
     is_same_warning = is_same_subject and old["severity"] == new["severity"] == "warning"
     return bool(old["kind"] == new["kind"] and (is_same_warning or old["sentence"] == new["sentence"]))

@@ -103,7 +103,7 @@ def _short(value: Any) -> str:
 
 
 def _first_line(value: Any) -> str:
-    """Reasons can have more lines, such as the output of a replica."""
+    """Keep the first line of a reason, which can have more, such as the output of a replica."""
     return str(value).strip().partition("\n")[0]
 
 

@@ -27,7 +27,7 @@ def describe_progress(backup: ReleaseBackupView) -> str:
 
 
 def summarize_backups(backups: Iterable[ReleaseBackupView]) -> str:
-    """`shop_data 4f2a9c1e, shop_files failed`"""
+    """List backups briefly: `shop_data 4f2a9c1e, shop_files failed`."""
     return ", ".join([f"{backup['volume']} {backup.get('id', backup['state'])}" for backup in backups])
 
 

@@ -10,7 +10,7 @@ from .printing import Answer
 
 
 def settings_of(spec: Answer) -> list[str]:
-    """`command:      sleep 1000`. Settings that have their default are omitted."""
+    """Write settings as lines such as `command: sleep 1000`. Settings that have their default are omitted."""
     found = [(name, line) for name, lines in _lines(spec) for line in lines]
     width = max((len(name) for name, _ in found), default=0) + 1
     names = [name if i == 0 or found[i - 1][0] != name else "" for i, (name, _) in enumerate(found)]
@@ -38,13 +38,13 @@ def _pairs(given: Mapping[str, Any] | None) -> list[str]:
 
 
 def _mount(mount: Answer) -> str:
-    """`data:/data:ro`, as in a Compose file."""
+    """Write a mount as in a Compose file: `data:/data:ro`."""
     access = "ro" if mount.get("read_only") else ""
     return ":".join(filter(None, (mount.get("source", ""), mount["target"], access)))
 
 
 def _amounts(given: Mapping[str, Any] | None, usual: Mapping[str, int]) -> list[str]:
-    """`cpu_milli 500, memory_mib 64`"""
+    """Write amounts, such as `cpu_milli 500, memory_mib 64`."""
     amounts = {**(given or {}), **((given or {}).get("custom") or {})}
     parts = [
         f"{name} {value}"

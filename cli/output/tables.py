@@ -27,7 +27,7 @@ def _last_exit(task: TaskView) -> str:
 
 
 def _image(service: ServiceSummary) -> str:
-    """An ID is shortened, as by Docker."""
+    """Show a service's image. An ID is shortened, as by Docker."""
     image: str = service.get("spec", {}).get("image", "")
     return image[: len("sha256:") + 12] if image.startswith("sha256:") else image
 
@@ -190,7 +190,7 @@ STACKS: Table[Answer] = Table(
 
 
 def _node_status(node: NodeView) -> str:
-    """A broken node is also down once none of its replicas answers, but its health says more."""
+    """Show a node's status. A broken node is also down once none of its replicas answers, but its health says more."""
     health = node.get("health")
     return str(node["status"] or "") if health is None or (health, node["status"]) == ("degraded", "down") else health
 

@@ -76,7 +76,7 @@ def _count_reservations(reservations: Answer) -> dict[str, int]:
 
 
 def _describe_host(nodes: list[Answer], own: Mapping[str, int]) -> RehearsedHost:
-    """`own` is what the stack has reserved on these nodes, which it gets back for the rehearsal."""
+    """Describe a host for the rehearsal, which gets back the resources that the stack has reserved there (`own`)."""
     free: Counter[str] = Counter()
     for node in nodes:
         free.update({name: has - node.get("taken", {}).get(name, 0) for name, has in node.get("resources", {}).items()})

@@ -85,7 +85,7 @@ class RegistryLogins(Part):
 
     @handles(RemoveRegistryLogin)
     def remove(self, request: RemoveRegistryLogin) -> Promise[Done]:
-        """Hosts do not use the login any more."""
+        """Remove a login, so that hosts no longer use it."""
         registry = read_registry(request.registry)
         done: Done = {"status": "ok", "name": registry}
         return self._sender.change(commands.RemoveLogin(registry=registry), request.by).then(lambda _: done)

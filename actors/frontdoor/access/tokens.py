@@ -61,7 +61,7 @@ class TokenTable:
 
 
 def digest_of(token: str) -> str:
-    """Tokens are random, so a salt or a slow function would add nothing."""
+    """Hash a token. Tokens are random, so a salt or a slow function would add nothing."""
     return hashlib.sha256(token.encode()).hexdigest()
 
 

@@ -51,7 +51,7 @@ class Claims:
         return tuple(self._claims)
 
     def claimed(self, claim: LeaderClaim, since_s: float) -> None:
-        """A node has led since this time of the front door."""
+        """Record that a node has led since `since_s`, on the front door's clock."""
         for earlier in self._claims:
             if earlier.node == claim.node:
                 earlier.is_current = False
@@ -77,7 +77,7 @@ class Claims:
                 claim.is_current = False
 
     def ended(self, actor: str) -> None:
-        """An actor has ended. If it was a node, so have its claims."""
+        """End the claims of an actor that has ended, if it was a node."""
         for claim in self._claims:
             if node_actor(self._cluster, claim.node) == actor:
                 claim.is_current = False

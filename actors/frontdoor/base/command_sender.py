@@ -208,7 +208,7 @@ class CommandSender:
                 self._send_to(leader, entry)
 
     def retry(self, _: Retry) -> None:
-        """Time has passed: give up expired commands, and repeat the others."""
+        """Give up expired commands, and repeat the others."""
         self._retry = None
         now = self._door.context.now()
         for entry in tuple(self.waiting.values()):

@@ -66,7 +66,7 @@ class Part:
         """A node claims to lead."""
 
     def node_left(self, node: str) -> None:
-        """A node is no longer a member of the cluster."""
+        """Called when a node is no longer a member of the cluster."""
 
     def host_lost(self, host: str) -> None:
         """The connection to another host was closed."""

@@ -33,7 +33,7 @@ def without_nodes(cluster: str, state: str, reason: str) -> ClusterView:
 
 
 def what_to_do(cluster: str) -> str:
-    """Requests about a cluster that cannot start."""
+    """The hint for requests about a cluster that cannot start."""
     return f"fix the problem and restart the program, or DELETE /clusters/{cluster}"
 
 

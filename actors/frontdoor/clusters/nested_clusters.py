@@ -161,7 +161,7 @@ class NestedClusterManager:
         return bool(is_final) or not child.nodes or home.spec.nodes == child.nodes
 
     def spawn(self, wanted: RunNestedNodes) -> None:
-        """An agent has reported which nodes are placed with it. Forward this to their cluster, if it exists."""
+        """Forward an agent's report of its nested nodes to their cluster, if that exists."""
         home = self._homes.get(wanted.cluster)
         if home is not None and home.spec.version == wanted.generation and home.spec.parent is not None:
             self._orchestrator.context.send(cluster_actor(wanted.cluster), wanted)

@@ -56,7 +56,7 @@ class NestedNodes(Part):
 
     @handles(RunNestedNodes)
     def spawn(self, wanted: RunNestedNodes) -> None:
-        """An agent has reported which nodes are placed with it."""
+        """Follow an agent's report of the nested nodes that are placed with it."""
         host, context = wanted.node, self._door.context
         agent, node = agent_actor(self._parent.cluster, host), node_actor(self._parent.cluster, host)
         if not (context.is_alive(agent) and context.is_alive(node)):
@@ -71,7 +71,7 @@ class NestedNodes(Part):
         self._answer(host)
 
     def terminated(self, message: Terminated) -> None:
-        """An actor has ended. The nodes on that node of the parent end with it, until its agent reports them again."""
+        """End the nested nodes on a node of the parent whose actor has ended, until its agent reports them again."""
         for host in tuple(self._hosts):
             if message.name in (agent_actor(self._parent.cluster, host), node_actor(self._parent.cluster, host)):
                 del self._hosts[host]

@@ -225,7 +225,7 @@ def _find_p95_ms(counts: Sequence[int]) -> int | None:
 
 
 def _key_of(host: str) -> int:
-    """Readers of logs remember their positions by number."""
+    """Turn a host into a number, because readers of logs remember their positions by number."""
     return crc32(host.encode())
 
 

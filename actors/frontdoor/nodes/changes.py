@@ -76,7 +76,7 @@ class NodeChanges(Part):
         return agreed.then(added)
 
     def _check_may_change(self) -> None:
-        """Nodes can be added and removed once the first ones have been agreed on, as the leader's view shows."""
+        """Refuse to add or remove nodes until the leader's view shows that the first nodes have been agreed on."""
         if self._door.leader is None or self._door.view is None:
             raise self._claims.no_leader()
 

@@ -158,7 +158,7 @@ class LinkTable(Part):
 
     @handles(LinkStatus)
     def answered(self, status: LinkStatus) -> None:
-        """A link has carried out a request."""
+        """Hand a link's answer to whoever has asked."""
         asked = self._waiting.pop(status.ref, None)
         if asked is None:
             return  # It was asked by the front door before this one restarted, which has configured the link again.
@@ -250,7 +250,7 @@ class LinkTable(Part):
         return [pair for pair in pairs if self._directory.is_here(pair[0])]
 
     def node_left(self, node: str) -> None:
-        """A node has left, together with its links."""
+        """Forget the links of a node that has left."""
         for pair in [pair for pair in self._directory.cuts if node in pair]:
             del self._directory.cuts[pair]
         for pair in [pair for pair in self._directory.link_policies if node in pair]:
@@ -269,7 +269,7 @@ class LinkTable(Part):
         policy: LinkPolicy = LinkPolicy(),  # noqa: B008 (frozen)
         only: tuple[str, ...] | None = None,
     ) -> None:
-        """`done` receives the answer of the link."""
+        """Send a request to a link. `done` receives its answer."""
         self._next_ref += 1
         self._waiting[self._next_ref] = verb, done
         message = TellLink(

@@ -129,7 +129,7 @@ class Channels(Part):
         return self._questions.ask_actors({engine: engine}, message, START_S).then(answered)
 
     def _open_simulated(self, task: int, target: ChannelTarget) -> Promise[ChannelOpened]:
-        """Agents simulate replicas without an engine. Their sessions are here, as they need nothing else."""
+        """Open a session for a simulated replica. It has no engine and needs nothing else, so the session runs here."""
 
         def known(view: TaskView) -> ChannelOpened:
             name = f"{view['service']}.{view['slot']}"

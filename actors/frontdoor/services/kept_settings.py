@@ -115,7 +115,7 @@ def _predict_stack(change: OfStack, known: KnownStack) -> PredictedSpecs:
 
 
 def _recall_from_services(stack: StackDetail | None) -> KnownStack:
-    """An older leader only tells of the services that exist."""
+    """Reconstruct what is known of a stack from its services, because an older leader reports nothing else."""
     deployed = stack["services"] if stack else []
     specs = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in deployed}
     services = {name: spec for name, spec in specs.items() if not is_temporary(spec)}

@@ -83,7 +83,7 @@ class Releases(Part):
 
     @handles(RollBackStack)
     def roll_back_stack(self, request: RollBackStack) -> Promise[StackDetail]:
-        """A token for the stack may return to what it could deploy."""
+        """Roll a stack back. Its token may return to anything that it could deploy."""
         if self._has_older_rules() and request.to_release is None and request.undo is None:
             return self._older.roll_back_stack(request)
         self._sender.check_sender(commands.RestoreRelease(stack=request.stack), request.by)

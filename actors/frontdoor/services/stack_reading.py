@@ -130,7 +130,7 @@ class StackReading(Part):
 
 
 def _keep_build_marks(stack: StackSpec, known: KnownStack) -> StackSpec:
-    """Users edit a file without these marks. A service that lost its own would be replaced."""
+    """Keep the marks of builds. Users edit a file without them, and a service that lost its mark would be replaced."""
     services = dict(stack.services)
     for name in stack.without_marks:
         spec, before = services.get(name), known.services.get(name)

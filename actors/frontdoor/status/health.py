@@ -194,7 +194,7 @@ class Health(Part):
         return explained, activity, count + len(explained) - len(problems)
 
     def _claims_problems(self) -> list[ProblemView]:
-        """Nodes that have not noticed that another one leads."""
+        """Report the nodes that have not noticed that another one leads."""
         current = self._claims.current
         stale = [claim for claim in self._claims.all() if claim.is_current and claim is not current]
         if current is None or not stale or stale[0].node == current.node:

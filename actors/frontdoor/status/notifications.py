@@ -227,7 +227,7 @@ class Notifications(Part):
 
     @handles(RemoveReceiver)
     def remove(self, request: RemoveReceiver) -> Promise[Done]:
-        """It is not notified any more."""
+        """Remove a receiver, so that it is no longer notified."""
         done: Done = {"status": "ok", "name": request.receiver}
         return self._sender.change(commands.RemoveReceiver(name=request.receiver), request.by).then(lambda _: done)
 

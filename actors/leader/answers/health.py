@@ -81,7 +81,7 @@ def _summarize_activity(state: ClusterState) -> Activity:
 
 
 def _count_served_domains(state: ClusterState) -> tuple[int, int]:
-    """A domain with several paths is served if all of them are."""
+    """Count the served domains, and all domains. A domain with several paths is served if all of them are."""
     served: dict[str, bool] = {}
     for site in state.domains.sites():
         has_target = bool(site.settings and site.settings.redirect) or state.running_count(site.service) > 0

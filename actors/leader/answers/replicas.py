@@ -27,7 +27,8 @@ MAX_ENDS = 2_000
 
 
 def _list_replicas(source: Source, question: Question) -> ReplicaList | None:
-    """`name` selects a service. `names` are the stack, if any, and the asking host's address for published ports."""
+    """List the replicas. The question's `name` selects a service. Its `names` are the stack, if any, and the asking
+    host's address for published ports."""
     state, (stack, published_at) = source.state, question.names
     if question.name is not None:
         records = [*filter(None, [state.service(question.name)])]
@@ -69,7 +70,8 @@ class _ServiceReplicas:
         return sorted(rows, key=lambda row: (len(row["name"]), row["name"], row["version"]))
 
     def _list_empty_slots(self, count: int) -> list[int]:
-        """Slots whose replicas have ended come first, because updates use slots beyond the number of replicas."""
+        """Choose the slots to show without a task. Slots whose replicas have ended come first, because updates use
+        slots beyond the number of replicas."""
         record = self._record
         tasks = self._state.tasks_of_numbers([record.number])
         unused = (tasks if record.is_stopped else tasks.desired()).unused_slots(len(tasks) + count)

@@ -91,7 +91,8 @@ class Copies(Controller):
         )
 
     def _can_vote(self, node: NodeRecord) -> bool:
-        """A node without a server stays ready as long as its replicas answer."""
+        """Whether a node's server answers. Being ready is not enough: a node without a server stays ready as long as
+        its replicas answer."""
         return node.status == "ready" and self._liveness.silence_ms(self.leader.context.now_ns(), node.number) < LOST_MS
 
     def due_commands(self) -> Sequence[Command]:

@@ -46,7 +46,7 @@ class EngineOutages:
         return None if outage is None else outage.report
 
     def record_report(self, report: Report, now_ns: int) -> None:
-        """Reports may overtake each other."""
+        """Record a node's report, unless a newer one has overtaken it."""
         order, node = (report.incarnation, report.change), report.node
         if order < self._newest.get(node, order):
             return

@@ -79,7 +79,8 @@ def backups_view(
 
 
 def _collect_settings(state: ClusterState) -> dict[str, BackedUp]:
-    """Backups outlast the service that had their settings. Of these, only the repository is known then."""
+    """Collect the backup settings of all volumes. Backups outlast the service that had their settings, and then only
+    their repository is known."""
     former = {
         name: BackedUp(name, "", VolumeBackup(volume=name, to=record.to))
         for name, record in state.volumes.backups().items()
@@ -175,7 +176,7 @@ def list_first_backups(state: ClusterState, wall_ms: int) -> dict[str, float]:
 
 
 def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str]) -> Iterator[ProblemView]:
-    """Backups that fail, are stuck, incomplete or too old, or cannot be restored."""
+    """Report backups that fail, are stuck, incomplete or too old, or cannot be restored."""
     records, backed_up = state.volumes.backups(), state.volumes.backed_up()
     if backed_up:
         yield from find_gaps(state, backed_up)
@@ -223,6 +224,6 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
 
 
 def _is_overdue(one: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
-    """No backup was missed while the data was lost."""
+    """Whether a scheduled backup is overdue. The time during which the data was lost does not count."""
     last_ms = record.newest.time_ms if record.newest else record.handled_ms
     return has_missed_two(one.settings, max(last_ms, record.restored_ms), wall_ms)

@@ -288,7 +288,8 @@ def waiting_for(records: Iterable[BackupRecord]) -> dict[str, str]:
 
 
 def _is_expected(state: ClusterState, record: BackupRecord, engine: str) -> bool:
-    """Engines list volumes by themselves, but only look at a directory if they are asked to."""
+    """Whether this engine should examine a directory. Engines list volumes by themselves, but only look at a directory
+    if they are asked to."""
     place = state.volume_table().places.get(record.volume)
     is_placed = place is not None and place.engines == (engine,) and state.rules >= Rules.VOLUMES_WAIT_FOR_BACKUPS
     return record.seen_on == engine or (is_placed and is_directory(record.volume))

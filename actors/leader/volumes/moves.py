@@ -132,8 +132,8 @@ class VolumeMoves(Controller):
         return due
 
     def _next_drained(self, state: ClusterState, now_ns: int) -> tuple[str, str] | None:
-        """Volumes leave draining nodes one after the other. As it takes time to find out whether one can, there is a
-        pause after each."""
+        """Choose the next volume to leave a draining node. Volumes leave one at a time, with a pause after each,
+        because finding out whether one can move takes time."""
         if now_ns < self._drained_ns or (self._drained is None and state.applied_index == self._drained_index):
             return None
         if self._drained is None:

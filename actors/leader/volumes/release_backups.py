@@ -63,8 +63,8 @@ def _find_obstacle(state: ClusterState, backup: ReleaseBackup, *, is_wanted: boo
 
 
 def _can_start(state: ClusterState, one: BackedUp, *, is_patient: bool) -> bool:
-    """An earlier backup has to end first, and lacks the latest writes. A replica that is starting could neither run
-    `before` nor be paused."""
+    """Whether a release's backup can start. An earlier backup has to end first, because it lacks the latest writes. And
+    a replica that is starting could neither run `before` nor be paused."""
     record, service = state.volumes.backups().get(one.volume), state.service_table().known(one.service)
     if record is not None and record.job is not None and record.job.kind == "backup":
         return False

@@ -59,7 +59,8 @@ def _exceeds_direct_ports(spec: ServiceSpec) -> bool:
 
 
 def _state_publisher(name: str, spec: ServiceSpec, *, is_dockers: bool) -> Settings:
-    """`is_dockers`: whether Docker would be the default on the new server."""
+    """Write the settings that keep a service's publisher. `is_dockers` says whether Docker would be the default on the
+    new server."""
     modes = {port.mode for port in list_own_ports(spec)}
     if has_docker_ports(spec) or has_direct_ports(spec):
         return {"direct_ports": True} if "host" in modes and not is_dockers else {}

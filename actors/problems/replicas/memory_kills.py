@@ -20,7 +20,8 @@ RELATED_S = 2 * 86_400
 
 
 def list_kills(state: ClusterState, now_ms: int, explained: Collection[str]) -> Iterator[ProblemView]:
-    """A single kill is a notice. So are several if the service is among the `explained`, whose errors say more."""
+    """Report kills for lack of memory. A single kill is only a notice. So are several if the service is among the
+    `explained`, whose errors say more."""
     for service in state.service_table():
         repeated = None if service.name in explained else _find_repeated_kills(service, now_ms)
         if found := repeated or _find_last_kill(state, service, now_ms):

@@ -63,8 +63,9 @@ def take_away(free: Ints, held: Ints, count: int, slots_per_replica: int = 1) ->
 
 
 def _up_to(count: int, taken: Callable[[int], Ints], low: int, high: int, *, from_end: bool = False) -> Ints:
-    """`taken` of the lowest level at which it adds up to `count`. It increases with the level, which is from `low` to
-    `high`. If the last level adds too many, only the first of its nodes count, or with `from_end` the last."""
+    """Find the lowest level from `low` to `high` at which `taken` adds up to `count`, and return what is taken there.
+    `taken` increases with the level. If the last level adds too many, only the first of its nodes count, or the last
+    with `from_end`."""
     while low < high:
         middle = (low + high) // 2
         if int(taken(middle).sum()) >= count:

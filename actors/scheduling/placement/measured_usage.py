@@ -77,8 +77,8 @@ class Measured:
         self._mean = None
 
     def placed(self, state: ClusterState, nodes: Mapping[int, int], service: str, needs: Needs) -> None:
-        """Replicas of a service start on these nodes, given by number. Ignored without measurements, because these
-        would never be removed."""
+        """Count replicas of a service that start on these nodes, given by number. Without measurements they are
+        ignored, because nothing would ever remove them."""
         for metric, units in self.expected(service, needs).items():
             for node, count in nodes.items():
                 rounds = self._since.setdefault(state.node_table().records[node].name, {})

@@ -108,7 +108,7 @@ class ServicePlacer:
         return bool(self._unplaceable) and (needs, spec.placement) in self._unplaceable
 
     def has_no_room(self, spec: ServiceSpec, needs: Needs) -> None:
-        """No node can take the replica."""
+        """Remember that no node can take such a replica."""
         self._unplaceable[needs, spec.placement] = None
 
     def room_is_back(self) -> None:
@@ -159,7 +159,8 @@ class ServicePlacer:
         return chosen
 
     def has_started(self, name: str, needs: Needs, counts: Ints) -> None:
-        """Replicas of a service were placed in another way. Affinities and measured usage take them into account."""
+        """Count replicas that were placed in another way, so that affinities and measured usage take them into
+        account."""
         if self._loads is not None:
             self._loads.add(name, needs, counts)
         if self._scores.measured:

@@ -245,7 +245,7 @@ class Reassignment:
             raise ValueError("costs could exceed 2^53; use larger units or smaller weights")
 
     def _highest_cost(self) -> float:
-        """No assignment costs more than this."""
+        """An upper bound for the cost of any assignment."""
         capacity, need = self.capacity.astype(np.float64), self.requirement.sum(axis=0, dtype=np.float64)
         load = np.maximum(-self.safety.astype(np.float64), 0).sum(axis=0) + need
         cost = float((load * self.resource_weight).sum())

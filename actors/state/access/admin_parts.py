@@ -169,7 +169,7 @@ def _ipc(spec: ServiceSpec, _: Stack) -> Parts:
 
 
 def _priority(spec: ServiceSpec, _: Stack) -> Parts:
-    """A higher one can displace the replicas of others."""
+    """Reserve high priorities for administrators, because they can displace the replicas of other stacks."""
     if spec.priority > USUAL_PRIORITY:
         yield AdminPart(f"has a priority above {USUAL_PRIORITY}", _encoded(spec.priority))
 

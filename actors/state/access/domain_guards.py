@@ -23,7 +23,7 @@ def of_administrators(services: Iterable[Service]) -> dict[str, tuple[str, Domai
 
 
 def note_own(services: Iterable[Service], of_others: Collection[str]) -> None:
-    """A token for their stack has deployed these services. All other guards that they have are its own."""
+    """Record that a stack's token has deployed these services. Any guard that is not `of_others` is the token's own."""
     for service in services:
         own = tuple([digest for digest in guards_of(service.spec) if digest not in of_others])
         if own != service.token_guards:

@@ -34,7 +34,8 @@ def held_by_others(tables: ClusterTables, command: PutStack) -> Holding | None:
 
 
 def remember_stack(tables: ClusterTables, service: Service) -> None:
-    """A service is being removed, perhaps the last one of its stack. Its volumes stay, and still belong to that."""
+    """Remember the stack of a service that is being removed. It may be the last one, but its volumes stay, and still
+    belong to the stack."""
     if tables.rules >= Rules.OWNERS_ARE_RECORDED:
         return
     specs = service.spec, *earlier_specs(service).values()

@@ -50,7 +50,7 @@ def owner_of(tables: ClusterTables, kind: str, name: str) -> str:
 
 
 def record(tables: ClusterTables, stack: str, specs: Iterable[ServiceSpec]) -> None:
-    """Services of a stack are about to get these specs."""
+    """Record the stack as the owner of the volumes and networks that these specs declare."""
     if tables.rules < Rules.OWNERS_ARE_RECORDED or not stack:
         return
     wanted = [declared for spec in specs for declared in _declared(spec, stack)]

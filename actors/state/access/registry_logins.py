@@ -24,7 +24,7 @@ def store(tables: ClusterTables, change: Change, command: c.StoreLogin) -> Outco
 
 
 def remove(tables: ClusterTables, change: Change, command: c.RemoveLogin) -> Outcome:
-    """Hosts then only have their own logins."""
+    """Remove a registry's login. Hosts then only have their own logins for it."""
     rest = tuple([login for login in tables.logins if login.registry != command.registry])
     if rest == tables.logins:
         raise Refused("unknown-registry", f"there is no login for {command.registry}")

@@ -72,7 +72,8 @@ def _follow_places(tables: ClusterTables, change: Change, pool: Pool) -> Pool | 
 
 
 def _follow_services(tables: ClusterTables, pool: Pool) -> Pool:
-    """Volumes outlive their services, so they only leave the pool if the stack continues without copies."""
+    """Adapt a pool to its stack's services. Volumes outlive their services, so they only leave the pool if the stack
+    continues without copies."""
     services = [service for service in tables.services.of_stack(pool.stack) if not is_temporary(service.spec)]
     count = max([service.spec.copies for service in services], default=pool.count)
     names = [name for service in services for name in _list_copied(tables.volumes, service)]

@@ -27,7 +27,7 @@ def store(tables: ClusterTables, change: Change, command: c.StoreCertificate) ->
 
 
 def remove(tables: ClusterTables, change: Change, command: c.RemoveCertificates) -> Outcome:
-    """Domains then use another certificate, or get a new one."""
+    """Remove certificates. Their domains then use another certificate, or get a new one."""
     gone = [stored for stored in tables.certificates if stored.digest in command.digests]
     tables.certificates = tuple([stored for stored in tables.certificates if stored not in gone])
     for certificate in gone:

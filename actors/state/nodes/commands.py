@@ -186,7 +186,8 @@ def _below_load(tables: ClusterTables, record: NodeRecord, capacity: int, resour
 
 
 def set_deadlines(tables: ClusterTables) -> None:
-    """Drains start when the cluster clock next advances, because users' requests contain no reliable time."""
+    """Set the deadlines of new drains. That waits until the cluster clock next advances, because users' requests
+    contain no reliable time."""
     if not tables.nodes.has_draining:
         return
     for record in tables.nodes.present():

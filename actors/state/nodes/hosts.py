@@ -134,7 +134,7 @@ def remove(hosts: Hosts, tables: ClusterTables, change: Change, command: c.Remov
 
 
 def claim_addresses(hosts: Hosts, _: ClusterTables, __: Change, command: c.ClaimAddresses) -> Hosts:
-    """A host needs addresses in a network that spans all hosts."""
+    """Give a host addresses in a network that spans all hosts."""
     if command.host or hosts.founder:
         hosts.known(command.host)
     networks = hosts.networks.claim(command)

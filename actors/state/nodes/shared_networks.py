@@ -90,7 +90,8 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
         return free
 
     def _with(self, share: HostShare) -> tuple[HostShare, ...]:
-        """Hosts keep their number until they leave. Engines never say that they do, and only keep it while needed."""
+        """Replace a host's share. Hosts keep their number until they leave. Engines never announce that they leave, so
+        they only keep theirs while it is needed."""
         others = [other for other in self.shares if other.number != share.number]
         kept = [share] if share.networks or not share.engine else []
         return tuple(sorted([*others, *kept], key=lambda one: one.number))

@@ -69,7 +69,7 @@ def remove_service(tables: ClusterTables, change: Change, command: c.RemoveServi
 
 
 def take_answer(tables: ClusterTables, change: Change, node: int, answer: c.Pin) -> bool:
-    """A newer image is part of the deployment that has looked for it."""
+    """Count a newer image as part of the deployment that has looked for it."""
     service = tables.services.all.get(answer.number)
     if service is None or service.lookup is None or service.lookup.index != answer.lookup:
         return False

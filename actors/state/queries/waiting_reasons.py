@@ -53,8 +53,8 @@ def find_delay(service: Service, tables: ClusterTables, now_ms: int | None = Non
 
 
 def _why_pending(service: Service, tables: ClusterTables, now_ms: int | None, *, is_recorded: bool = False) -> Delay:
-    """is_recorded: the sentence becomes part of the state, so it is the same in all versions. It names all other
-    services, and ignores the room that they keep."""
+    """Say why replicas are pending. With `is_recorded`, the sentence becomes part of the state, so it is the same in
+    all versions: it names all other services, and ignores the room that they keep."""
     by = tables.preempted.get(service.number)
     delay = why_held_back(service, tables, now_ms, is_recorded=is_recorded)
     delay = delay or _why_no_node(as_placed(tables, service), tables, is_recorded=is_recorded)

@@ -65,7 +65,7 @@ def _nodes(tables: ClusterTables, service: Service) -> tuple[int, ...]:
 
 
 def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -> bool:
-    """A node has found out which image the name means. Returns whether this is news."""
+    """Record which image a node has found for the name. Returns whether this is news."""
     service = tables.services.all.get(answer.number)
     lookup = None if service is None else service.lookup
     if service is None or lookup is None or lookup.index != answer.lookup or node not in lookup.nodes:
@@ -130,7 +130,7 @@ def _without(service: Service, change: Change, node: int, problem: str) -> None:
 
 
 def forget_node(tables: ClusterTables, change: Change, node: int) -> None:
-    """Nobody waits for the answers of a node that is down, broken or removed."""
+    """Stop waiting for the answers of a node that is down, broken or removed."""
     for service in tables.services:
         if service.lookup is not None and node in service.lookup.nodes:
             _without(service, change, node, "")

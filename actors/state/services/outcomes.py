@@ -90,7 +90,7 @@ def _advance_progress(tables: ClusterTables, service: Service, version: Version)
 
 
 def _lacks_evidence(tables: ClusterTables, service: Service, version: Version) -> bool:
-    """An update also completes if its service is stopped or scaled to zero, which proves nothing."""
+    """Whether a completed update has proved nothing, as when its service was stopped or scaled to zero."""
     if not service.replicas:
         return version.progress == "failed"
     if evidence.has_unopened_port(tables, service):

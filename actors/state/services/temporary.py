@@ -48,8 +48,8 @@ def waits_for_time(service: Service, now_ms: int) -> bool:
 
 
 def remove_overdue(tables: ClusterTables, change: Change) -> None:
-    """Nobody has removed these services in time, because their clients were lost. Their replicas may have ended long
-    ago, or never started."""
+    """Remove the services that nobody has removed in time, because their clients were lost. Their replicas may have
+    ended long ago, or never started."""
     for service in tables.services.limited():
         if not waits_for_time(service, tables.clock_ms):
             continue

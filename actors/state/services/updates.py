@@ -74,7 +74,7 @@ def begin(
     clock_ms: int,
     cause: Cause | None = None,
 ) -> None:
-    """Replicas of other templates have to be replaced from now on."""
+    """Begin an update or a rollback, which replaces the replicas of all other templates."""
     previous_ran = service.update is None or service.update.previous_ran
     message = "" if cause is None else encode(cause)
     service.update = UpdateStatus(
@@ -84,7 +84,7 @@ def begin(
 
 
 def record_previous(service: Service, tables: ClusterTables, template: int, completed: int) -> None:
-    """An update has begun. Until then, the service had this template, and so many replicas had completed."""
+    """Record what a new update replaces: the service's template until now, and its number of completed replicas."""
     is_way_back = service.previous is not None and service.previous[0] == template
     if is_way_back and service.update is not None and tables.rules >= Rules.UPDATES_KNOW_WHAT_RAN:
         is_undone = _is_undone_by_default(service, tables.rules)
@@ -113,7 +113,7 @@ def record_restored_version(service: Service, version: int) -> None:
 
 
 def pause(service: Service, change: Change, cause: Cause) -> None:
-    """No more replicas are replaced until the update is resumed."""
+    """Pause an update, so that no more replicas are replaced until it is resumed."""
     assert service.update is not None, "only an update can be paused"
     state = PAUSED[service.update.state]
     service.update = msgspec.structs.replace(service.update, state=state, message=encode(cause))

@@ -37,7 +37,7 @@ def waits_for_its_beginning(service: Service) -> bool:
 
 
 def begin_demands(tables: ClusterTables) -> None:
-    """Demands that were set since the clock last advanced start now."""
+    """Start the demands that were set since the clock last advanced."""
     for service in tables.services.loaded():
         if waits_for_its_beginning(service):
             service.demand_ms = tables.clock_ms

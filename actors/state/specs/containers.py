@@ -212,5 +212,5 @@ def is_exact(part: Mount | Network) -> bool:
 
 
 def name_in_stack(part: Mount | Network, name: str, stack: str) -> str:
-    """`stack_name`, as in Compose and Swarm."""
+    """Name a volume or network as Compose and Swarm do: `STACK_NAME`."""
     return name if is_exact(part) or not stack else f"{stack}_{name}"

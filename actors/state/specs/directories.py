@@ -40,7 +40,7 @@ def is_data(mount: Mount) -> bool:
 
 
 def normalized(path: str) -> str:
-    """`/srv//www/../db/` becomes `/srv/db`."""
+    """Normalise a path: `/srv//www/../db/` becomes `/srv/db`."""
     parts: list[str] = []
     for part in path.split("/"):
         if part == "..":

@@ -107,7 +107,7 @@ def list_port_aliases(before: ServiceSpec, spec: ServiceSpec) -> tuple[tuple[Hos
 
 
 def url_of(name: str, https_port: int) -> str:
-    """`https://shop.example.com/api`, with the port unless it is the usual one."""
+    """Write a domain's URL, such as `https://shop.example.com/api`. It has a port unless that is the usual one."""
     domain, slash, path = name.partition("/")
     return f"https://{domain}{'' if https_port == 443 else f':{https_port}'}{slash}{path}"
 

@@ -84,5 +84,6 @@ def derive_networking(known: KnownStack) -> StackNetworking | None:
 
 
 def _list_newest(known: KnownStack) -> list[ServiceSpec]:
-    """Services that were removed earlier may be from before the stack left Docker's networks."""
+    """List the existing services, or else the removed ones. Removed services come second, because they may be from
+    before the stack left Docker's networks."""
     return [*known.services.values()] or [*known.removed.values()][-1:]

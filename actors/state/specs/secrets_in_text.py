@@ -97,7 +97,7 @@ def _ends(secret: str, text: str) -> Iterator[tuple[int, int]]:
 
 
 def _beginnings(secret: str, text: str) -> Iterator[tuple[int, int]]:
-    """Lines that are too long end anywhere."""
+    """Find the beginnings of a secret, because a line that is too long can be cut anywhere."""
     end = -1
     for start in _starts(secret[:CUT], text):
         if end < start:

@@ -655,7 +655,7 @@ _UNORDERED: dict[str, Callable[[Any], str]] = {
 
 
 def _ports(spec: ServiceSpec) -> tuple[HostPort, ...]:
-    """Ports whose order has no meaning, unless a health check depends on the first one."""
+    """Sort the ports, because their order has no meaning, unless a health check depends on the first one."""
     if all(port.mode == "host" for port in spec.ports):
         return spec.ports  # In older logs, the order had a meaning, and changing it replaced the replicas.
     first = 1 if spec.healthcheck is not None and spec.healthcheck.http.startswith("/") else 0

@@ -60,7 +60,8 @@ def begin_again(tables: ClusterTables, change: Change, volume: str) -> None:
 
 
 def _stop_replicas(tables: ClusterTables, change: Change, service: Service | None) -> None:
-    """Members and other replicas never run side by side, because both would take writes."""
+    """Stop a service's replicas. Members and ordinary replicas never run side by side, because both would accept
+    writes."""
     if service is not None:
         tables.stop_or_lose(change, tables.replicas_of(service))
     places_changed(tables, change)
@@ -103,7 +104,7 @@ def has_member_with_data(volumes: VolumeTable, volume: str) -> bool:
 
 
 def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool:
-    """A member is about to start in this slot on this node. Returns whether it may. If so, it stays on that engine."""
+    """Decide whether a member may start in this slot on this node. If so, it stays on that engine."""
     nodes, volumes, member = tables.nodes, tables.volumes, slot - 1
     database = tables.databases.get(service.name)
     if database is None or not 0 <= member < MEMBERS or not places_of(volumes, database, member)[node]:

@@ -277,7 +277,8 @@ class ClusterTables:
             change.touch(self.replicas_of(service).node_numbers())
 
     def suspect(self, numbers: Iterable[int]) -> None:
-        """Replicas of these services may be misplaced, or global ones belong on other nodes than before."""
+        """Mark services for a recount, because their replicas may be misplaced, or global ones may now belong on other
+        nodes."""
         self._suspects.update(dict.fromkeys(numbers))
 
     def look_over(self) -> None:
@@ -394,7 +395,7 @@ class ClusterTables:
         return nodes.by_name(sum(counts[1:], counts[0]) * nodes.ready) if counts else {}
 
     def lose(self, change: Change, replicas: Tasks) -> None:
-        """Replicas on nodes that are down will not continue there."""
+        """Give up replicas whose nodes are down."""
         self.release(change, replicas, "tasks-lost")
 
     def stop_or_lose(self, change: Change, replicas: Tasks) -> None:

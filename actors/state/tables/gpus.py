@@ -20,7 +20,7 @@ DEVICE = "gpu/"
 
 
 def device_resource(device: int) -> str:
-    """`gpu/3`"""
+    """Name the resource of a device, such as `gpu/3`."""
     return f"{DEVICE}{device}"
 
 

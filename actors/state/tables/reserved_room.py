@@ -22,7 +22,7 @@ class Returning:
     """What all services keep at one time."""
 
     def __init__(self, services: ServiceTable, table: NodeTable, held: Callable[[Service], Ints]) -> None:
-        """held: int64[nodes], the replicas of a service."""
+        """`held` counts a service's replicas, as int64[nodes]."""
         waiting, nodes = services.restarting(), table.size
         self.attributes = table.attributes
         self._places = {service.name: place for place, service in enumerate(waiting)}

@@ -393,7 +393,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             self.set_restarts(restarts.trimmed(self.restarts, replicas - running))
 
     def _begin_anew(self, spec: ServiceSpec) -> None:
-        """Times that count from the change of the spec start again."""
+        """Restart the times that count from the last change of the spec."""
         if spec.simulate.demand != self.spec.simulate.demand:
             self.demand_ms = None
         if spec.autoscale is None:

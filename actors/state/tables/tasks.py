@@ -269,7 +269,7 @@ class Tasks:
     # compact forms
 
     def runs(self) -> list[TaskRun]:
-        """Neighbours combined, in the same order."""
+        """Combine neighbouring tasks into runs, in the same order."""
         if not self.rows.size:
             return []
         t, ids = self._table, self.ids

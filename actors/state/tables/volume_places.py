@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 
 def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool:
-    """A replica is about to start in this slot on this node. Returns whether its data is there. Volumes that no replica
-    has used before are from now on where the first one starts."""
+    """Check that the data of a replica is on the node where it is about to start. A volume that no replica has used
+    before is placed there."""
     nodes, volumes = tables.nodes, tables.volumes
     engine, own = nodes.engine_of(node), of_slot(service.volumes, slot)
     is_there = (
@@ -44,7 +44,7 @@ def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool
 
 
 def take_report(tables: ClusterTables, reported: Tasks) -> None:
-    """Replicas have reached new states. Their volumes now have data, unless the engine has refused the first one."""
+    """Record that the volumes of replicas in new states have data, unless the engine has refused the first replica."""
     nodes, volumes = tables.nodes, tables.volumes
     if all(volume.is_used for volume in volumes.places.values()):
         return
@@ -126,8 +126,8 @@ def _recorded(volumes: VolumeTable, name: str) -> tuple[str, ...]:
 
 
 def engine_is_known(tables: ClusterTables, change: Change, number: int, *, was_real: bool) -> None:
-    """A node has reported its engine. Replicas that were assigned before have not started there, and go where their
-    data is."""
+    """Follow a node's report of its engine. Replicas that were assigned before have not started there, and go where
+    their data is."""
     nodes, volumes = tables.nodes, tables.volumes
     if tables.rules < Rules.VOLUMES_ARE_LISTED:
         return
@@ -195,7 +195,7 @@ def forget_lost_slots(tables: ClusterTables, service: str) -> None:
 
 
 def forget_copy(tables: ClusterTables, engine: str, volume: str) -> None:
-    """An engine has deleted its copy, or is about to."""
+    """Forget a copy that an engine has deleted, or is about to delete."""
     volumes = tables.volumes
     if not is_directory(volume):
         volumes.find_volumes(engine, tuple([name for name in volumes.found.get(engine, ()) if name != volume]))

@@ -62,7 +62,7 @@ class VolumeTable:
             self.nodes.attributes += 1
 
     def find_volumes(self, engine: str, names: tuple[str, ...]) -> bool:
-        """An engine has these volumes. Returns whether this is new."""
+        """Record the volumes that an engine has. Returns whether this is news."""
         if self.found.get(engine, None if self.lists_volumes else ()) == names:
             return False
         self.found[engine] = names
@@ -195,7 +195,8 @@ class VolumeTable:
         return stays
 
     def where(self, volume: str) -> str:
-        """`on node_1, which is down`, or `being moved to node_2` while replicas wait for that."""
+        """Say where a volume is: `on node_1, which is down`, or `being moved to node_2` while replicas wait for
+        that."""
         destination = self.moving.destination(volume)
         if destination:
             return f"being {'restored on' if volume in self.moving.restoring else 'moved to'} {destination}"
@@ -218,7 +219,7 @@ class VolumeTable:
 
 
 def name_nodes(names: Sequence[str]) -> str:
-    """`node_1 and node_2`"""
+    """Name a few nodes: `node_1 and node_2`."""
     return " and ".join(names) if len(names) < 3 else f"{names[0]} and others"
 
 

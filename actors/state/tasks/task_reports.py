@@ -76,7 +76,7 @@ def _newer_states(table: TaskTable, reports: list[tuple[int, Ints]]) -> tuple[Ta
 
 
 def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_running: Mask, age_ms: Ints) -> None:
-    """Tasks that should run have ended. age_ms: for how long each was in its previous state."""
+    """Handle tasks that have ended although they should run. `age_ms` is how long each was in its previous state."""
     change.touch(failed.node_numbers())
     services = failed.services
     reached = _counted(services, failed.states)
@@ -107,7 +107,7 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
 
 
 def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints) -> None:
-    """Tasks have ended by themselves, each after running for this long. Record them, and when their slots restart."""
+    """Record tasks that have ended by themselves, each after running for `ran_ms`, and when their slots restart."""
     slots, states, now_ms = ended.slots, ended.states, tables.clock_ms
     service.history = exit_history.added(service.history, ended, states, now_ms)
     if tables.rules >= Rules.SERVICES_SPREAD_AGAIN and _were_surplus(tables, service, ended):
@@ -158,7 +158,7 @@ def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints)
 
 
 def _delay_restarts(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints) -> None:
-    """Replicas have ended while an update is held. Their slots get the usual delays, but are never given up, because
+    """Delay the restarts of replicas that have ended while an update is held. Their slots are never given up, because
     the new version needs them. `version_that_ran.py` decides whether the old one returns."""
     policy = restart_of(service.spec, is_real=bool(ended.on(tables.nodes.is_real)))
     policy = msgspec.structs.replace(policy, condition="any", max_attempts=0)

@@ -30,5 +30,5 @@ class Change(msgspec.Struct):
         self.events.append(StateEvent(kind=kind, data=data))
 
     def emit_runs(self, kind: str, runs: bytes, **data: object) -> None:
-        """Includes the runs, in the format of `StateEvent`."""
+        """Emit an event with runs of tasks, in the format of `StateEvent`."""
         self.events.append(StateEvent(kind=kind, data=data, runs=runs))

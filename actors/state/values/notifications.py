@@ -104,7 +104,7 @@ def title_of(notification: Notification) -> str:
 
 
 def sentence_of(problem: ToldProblem, state: State) -> str:
-    """`web keeps crashing.`, `web is well again.`"""
+    """Write a problem's sentence: `web keeps crashing.`, or `web is well again.`"""
     where = "" if problem.cluster == "0" else f"Cluster {problem.cluster}: "
     if state == "problem":
         return where + problem.sentence

@@ -32,13 +32,13 @@ def positions(size: int) -> Ints:
 
 
 def pack(rows: Iterable[tuple[int, ...]] | npt.NDArray[np.integer], dtype: np.dtype[np.signedinteger]) -> bytes:
-    """Rows of equal width as bytes."""
+    """Pack rows of equal width into bytes."""
     array = rows if isinstance(rows, np.ndarray) else np.array(tuple(rows), dtype=np.int64)
     return array.astype(dtype).tobytes()
 
 
 def unpack(data: bytes, width: int, dtype: np.dtype[np.signedinteger]) -> Ints | None:
-    """Bytes as int64[rows, width]. None if rows are incomplete, or a first or count is out of range."""
+    """Unpack bytes as int64[rows, width]. None if rows are incomplete, or a first or count is out of range."""
     if not data:
         return np.zeros((0, width), dtype=np.int64)
     if len(data) % (width * dtype.itemsize):

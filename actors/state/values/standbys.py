@@ -125,7 +125,7 @@ class Database(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     @property
     def id(self) -> str:
-        """Members recognise a new group by this. Later groups have higher ones."""
+        """The ID by which members recognise a new group. Later groups have higher IDs."""
         return f"{self.number:012x}{_derived('id', self.secret)[:8]}"
 
     @property

@@ -59,8 +59,8 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
 
 
 def forget_volume(tables: ClusterTables, change: Change, command: ForgetVolume) -> Outcome:
-    """An engine is about to remove its copy. Refused if a replica uses it, or if it is the data with which replicas
-    would continue, unless that may be lost."""
+    """Forget a copy that an engine is about to remove. Refused if a replica uses it, or if replicas would continue with
+    its data, unless the user accepts that loss."""
     nodes, volumes, name = tables.nodes, tables.volumes, command.name
     engine = nodes.engine_of(nodes.known(command.node).number)
     volumes.moving.check_rests(name)

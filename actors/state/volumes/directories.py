@@ -24,7 +24,7 @@ def unplaced_directories(tables: ClusterTables) -> tuple[str, ...]:
 
 
 def record_directory(tables: ClusterTables, change: Change, command: RecordDirectory) -> Outcome:
-    """Replicas can start where the data is."""
+    """Record where a directory's data is, so that replicas can start there."""
     volumes, path = tables.volumes, command.path
     if volumes.directories.get(path, ()) == command.fingerprints:
         return Outcome(duplicate=True)

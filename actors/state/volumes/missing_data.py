@@ -78,7 +78,8 @@ def _is_new(tables: ClusterTables, name: str) -> bool:
 
 
 def _has_run(tables: ClusterTables, service: Service) -> bool:
-    """An update may stop its replicas before the next ones start, so its earlier versions count, too."""
+    """Whether a service has ever run. An update may stop its replicas before the next ones start, so its earlier
+    versions count, too."""
     if service.spec.is_job:
         return False
     if tables.replicas_of(service).running():
@@ -88,7 +89,8 @@ def _has_run(tables: ClusterTables, service: Service) -> bool:
 
 
 def _follow_data(tables: ClusterTables, change: Change, record: BackupRecord) -> None:
-    """Data is missing once the engine that had it no longer lists it, as after the loss of its disk."""
+    """Follow a volume's data. It is missing once the engine that had it no longer lists it, as after the loss of a
+    disk."""
     volumes, name, engine, job = tables.volumes, record.volume, record.seen_on, record.job
     place = _place_of(volumes, name)
     if place is not None and name in volumes.found.get(place, ()) and not volumes.moving.has_leftover(place, name):

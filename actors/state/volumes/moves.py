@@ -92,7 +92,8 @@ def _check_volume(tables: ClusterTables, volume: str, target: str, node: str) ->
 
 
 def continue_move(tables: ClusterTables, change: Change, command: ContinueVolumeMove) -> Outcome:
-    """A round has ended, or the replicas have. If the move is no longer possible, it fails."""
+    """Take a move's next step, after a round or the replicas have ended. If the move is no longer possible, it
+    fails."""
     nodes = tables.nodes
     move = tables.volumes.moving.moves.get(command.id)
     if move is None or move.problem or (move.phase, move.round) != (command.phase, command.round):
@@ -153,8 +154,8 @@ def _finish(tables: ClusterTables, change: Change, move: VolumeMove) -> Outcome:
 
 
 def end_move(tables: ClusterTables, change: Change, command: EndVolumeMove) -> Outcome:
-    """Replicas continue where the data is. Without a problem, a user has cancelled the move, or has read why it has
-    failed."""
+    """End a move, and let replicas continue where the data is. Without a problem in the command, a user has cancelled
+    the move, or has read why it has failed."""
     move = tables.volumes.moving.move_of(command.volume)
     if move is None or (command.id and command.id != move.id) or (command.problem and move.problem):
         if command.id:
@@ -217,7 +218,7 @@ def _tell_users(change: Change, kind: str, move: VolumeMove, **more: str) -> Non
 
 
 def volume_removed(tables: ClusterTables, change: Change, command: VolumeRemoved) -> Outcome:
-    """An engine has deleted a leftover."""
+    """Forget a leftover that an engine has deleted."""
     volumes = tables.volumes
     found = [
         leftover
@@ -233,7 +234,7 @@ def volume_removed(tables: ClusterTables, change: Change, command: VolumeRemoved
 
 
 def take_report(tables: ClusterTables, change: Change, reported: Tasks) -> None:
-    """Replicas have reached new states. Once one runs with the new copy, nobody needs the old one."""
+    """Release the old copy of a volume once a replica runs with the new one."""
     leftovers = tables.volumes.moving.leftovers
     if not leftovers:
         return

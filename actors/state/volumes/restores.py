@@ -132,7 +132,7 @@ def _node_with_data(tables: ClusterTables, name: str) -> str:
 def end_restore(
     tables: ClusterTables, change: Change, record: BackupRecord, job: BackupJob, command: EndBackupJob
 ) -> Outcome:
-    """Replicas continue: with the restored data, or with what they had."""
+    """End a restore, and let replicas continue: with the restored data, or with what they had."""
     nodes, volumes, name, problem = tables.nodes, tables.volumes, record.volume, command.problem
     there = [node.name for node in nodes.with_engine(job.engine)]
     node = job.node if job.node in there or not there else there[0]
