@@ -37,6 +37,7 @@ from .calling.backup_time import send_within
 from .calling.drains import DrainReader
 from .calling.explanations import explaining_errors
 from .calling.http_client import Answer
+from .calling.links import list_directions, needs_node_names
 from .calling.output import OutputVerbs
 from .calling.replicas import REPLICA
 from .calling.rollouts import RolloutReader, read_removal
@@ -60,20 +61,20 @@ if TYPE_CHECKING:
 
     from .calling.specs import SettingsChanges, Spec
 
-ALL = "*"
 Changed = Mapping[str, Any] | Sequence[Mapping[str, Any]]
-"""What a verb has returned."""
+"""The answer of a method that changes services or stacks."""
 _Change = TypeVar("_Change", bound=Mapping[str, Any])
 _Verb = TypeVar("_Verb", bound=Callable[..., Any])
 
 
 def _taking_mapping(parameter: str, example: str) -> Callable[[_Verb], _Verb]:
-    """Show how a verb is called if it gets names and values in another way."""
+    """Make a method that takes one dict raise a TypeError with an example if it is called with other arguments."""
 
     def decorate(verb: _Verb) -> _Verb:
         @wraps(verb)
         def call(client: Client, *arguments: Any, **options: Any) -> Any:
-            if not hasattr(arguments[0] if len(arguments) == 1 else options.get(parameter), "items"):
+            given = arguments[0] if len(arguments) == 1 else options.get(parameter)
+            if not hasattr(given, "items"):
                 raise TypeError(f"{verb.__name__} takes one dict, as in {verb.__name__}({example})")
             return verb(client, *arguments, **options)
 
@@ -88,19 +89,19 @@ class Client(OutputVerbs):
     # -- lists and details
 
     def services(self) -> list[ServiceSummary]:
-        """All services, with their specs and how many of their replicas run."""
+        """List all services, with their specs and the numbers of their running replicas."""
         return list(self.all("services")["results"])
 
     def service(self, name: str) -> ServiceDetail:
-        """One service, and why replicas wait."""
+        """Describe a service, including why its replicas are waiting."""
         return self._ask("GET", path_of("services", name))
 
     def nodes(self) -> list[NodeView]:
-        """All nodes: `address`, `accessible` and `stats`."""
+        """List all nodes, each with its `address`, its `stats`, and whether it is `accessible`."""
         return list(self.all("nodes")["results"])
 
     def node(self, name: str) -> NodeDetail:
-        """The state and settings of a node."""
+        """Describe the state and the settings of a node."""
         return self._ask("GET", path_of("nodes", name))
 
     # -- services
@@ -153,7 +154,9 @@ class Client(OutputVerbs):
         change = self._begin_change("restart", within)
         changed = []
         for name in listed(services):
-            service, slot = self._find_service(name) if REPLICA.fullmatch(name) else (name, None)
+            service, slot = name, None
+            if REPLICA.fullmatch(name):
+                service, slot = self._find_service(name)
             body = None if slot is None else {"slot": slot}
             changed.append(self._send(change, "POST", path_of("services", service, "restart"), body))
         return self._await_rollout(change, changed)
@@ -249,9 +252,7 @@ class Client(OutputVerbs):
 
         `undo` is the `log_index` in the answer of `deploy`. Then only the release of that deployment is undone, and
         Conflict is raised if it has made none, or if a newer one exists."""
-        body = _rollback_body(to_release, confirm=confirm)
-        if undo is not None:
-            body = (body or {}) | {"undo": undo}
+        body = _rollback_body(to_release, confirm=confirm, undo=undo)
         change = self._begin_change("rollback", within)
         changed = [self._send(change, "POST", path_of("stacks", name, "rollback"), body) for name in listed(stacks)]
         for stack in changed:
@@ -278,11 +279,11 @@ class Client(OutputVerbs):
 
     def cut(self, links: str | Iterable[str]) -> None:
         """Cut links: `a-b` in both directions, `a->b` in one, `a` to and from all other nodes, or `all`."""
-        self._connect(links, 0)
+        self._set_links(listed(links), are_connected=False)
 
     def restore(self, links: str | Iterable[str] = "all") -> None:
         """Restore links, written as for `cut`."""
-        self._connect(links, 1)
+        self._set_links(listed(links), are_connected=True)
 
     # -- nodes
 
@@ -363,15 +364,18 @@ class Client(OutputVerbs):
         return Change(self._connection, verb, None if within is None else seconds(within))
 
     def _send(self, change: Change, method: str, path: str, *body: Any) -> Any:
-        return change.send(partial(self._ask, method, path, *body), IDEMPOTENT if method in ("PUT", "PATCH") else ONCE)
+        """Send a request as part of a change. It is only repeated after a lost answer if that does no harm."""
+        repetition = IDEMPOTENT if method in ("PUT", "PATCH") else ONCE
+        return change.send(partial(self._ask, method, path, *body), repetition)
 
     def _report_deployment(self, deployed: StackDetail) -> None:
-        """Do nothing, because the caller finds the warnings in the answer. A Yard also logs them."""
+        """Let a subclass log the warnings of a deployment, as `Yard` does. A client leaves them in the answer."""
 
     def _report_dangers(self, changed: Sequence[CallView | ServiceDetail | StackDetail]) -> None:
-        """The same for what changes endanger."""
+        """Let a subclass log the dangers of changes, as `Yard` does. A client leaves them in the answers."""
 
     def _patch(self, change: Change, name: str, spec: Spec) -> ServiceDetail:
+        """Change parts of a service's spec, or create the service."""
         path = path_of("services", name)
 
         def create() -> Answer:
@@ -383,6 +387,7 @@ class Client(OutputVerbs):
             return cast("ServiceDetail", change.patch_or_create(patch, create))
 
     def _warn_of_namesakes(self, name: str) -> None:
+        """Warn if a new service has the short name of a service in a stack, which the caller may have meant."""
         from raftyard.actors.messages.stack_bodies import describe_namesakes
 
         similar = []
@@ -393,15 +398,12 @@ class Client(OutputVerbs):
         if warning := describe_namesakes("update", name, similar):
             warnings.warn(warning, stacklevel=2)
 
-    def _connect(self, links: str | Iterable[str], state: int) -> None:
+    def _set_links(self, links: list[str], *, are_connected: bool) -> None:
+        nodes = [node["id"] for node in self.nodes()] if any(map(needs_node_names, links)) else []
         matrix: dict[str, dict[str, int]] = {}
-        written = listed(links)
-        # Names of nodes can contain hyphens, too.
-        is_unclear = any("-" in link and "->" not in link for link in written)
-        names = [node["id"] for node in self.nodes()] if is_unclear else []
-        for link in written:
-            for source, target in _directions(link, names):
-                matrix.setdefault(source, {})[target] = state
+        for link in links:
+            for source, target in list_directions(link, nodes):
+                matrix.setdefault(source, {})[target] = int(are_connected)
         self._ask("PUT", "connections", matrix)
 
     def _act_on_services(
@@ -426,27 +428,13 @@ class Client(OutputVerbs):
         return self._send(change, "DELETE", path_of("nodes", name))
 
 
-def _directions(link: str, names: list[str]) -> list[tuple[str, str]]:
-    """(from, to) in the form that `PUT connections` expects."""
-    if link == "all":
-        return [(ALL, ALL)]
-    is_one_way = "->" in link
-    source, target = _ends(link, names, "->" if is_one_way else "-")
-    ends = (ALL if source == "all" else source, ALL if target == "all" else target)
-    return [ends] if is_one_way else [ends, ends[::-1]]
-
-
-def _ends(link: str, names: list[str], sign: str) -> tuple[str, str]:
-    """A single node is connected to all others."""
-    parts = link.split(sign)
-    if link in names or len(parts) == 1:
-        return link, "all"
-    splits = [(sign.join(parts[:at]).strip(), sign.join(parts[at:]).strip()) for at in range(1, len(parts))]
-    return next((ends for ends in splits if ends[0] in names and ends[1] in names), splits[0])
-
-
-def _rollback_body(to_release: int | None, *, confirm: bool) -> dict[str, Any] | None:
-    """Omit the defaults, because older servers know neither field."""
+def _rollback_body(to_release: int | None, *, confirm: bool, undo: int | None = None) -> dict[str, Any] | None:
+    """Return the body of a rollback. It omits the defaults, because older servers refuse unknown fields."""
+    body: dict[str, Any] = {}
     if to_release is not None:
-        return {"to_release": to_release, "confirm": confirm}
-    return {"confirm": True} if confirm else None
+        body["to_release"] = to_release
+    if undo is not None:
+        body["undo"] = undo
+    if confirm or to_release is not None:
+        body["confirm"] = confirm
+    return body or None

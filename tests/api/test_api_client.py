@@ -73,30 +73,30 @@ def test_a_stack_is_deployed_and_removed(cluster: Client) -> None:
         cluster.deploy({"services": {}})
 
 
-def cut(cluster: Client) -> int:
+def count_cut_links(cluster: Client) -> int:
     return sum(not up for row in cluster.ask("GET", "/connections").values() for up in row.values())
 
 
 @pytest.mark.slow
 def test_links_are_written_as_in_scenarios(cluster: Client) -> None:
-    for links, many in (
+    for links, expected in (
         ("node_0-node_1", 2),
         ("node_0->node_1", 1),
         ("node_2", 4),
         (["node_0", "node_1"], 6),
     ):
         cluster.cut(links)
-        assert cut(cluster) == many
+        assert count_cut_links(cluster) == expected
         cluster.restore()
-        assert cut(cluster) == 0
+        assert count_cut_links(cluster) == 0
 
 
 @pytest.mark.slow
 def test_links_of_nodes_with_hyphens_in_their_names_are_cut(cluster: Client) -> None:
     cluster.add("gpu-1", capacity=5)
-    for links, many in (("gpu-1", 6), ("node_0-gpu-1", 2), ("gpu-1-node_0", 2), ("gpu-1->node_0", 1)):
+    for links, expected in (("gpu-1", 6), ("node_0-gpu-1", 2), ("gpu-1-node_0", 2), ("gpu-1->node_0", 1)):
         cluster.cut(links)
-        assert cut(cluster) == many
+        assert count_cut_links(cluster) == expected
         cluster.restore()
     cluster.remove("gpu-1")
 
@@ -120,7 +120,7 @@ def test_nodes_are_drained_labelled_added_and_removed(cluster: Client) -> None:
 
 
 @pytest.mark.slow
-def test_errors_are_those_of_embedded_clusters(cluster: Client) -> None:
+def test_a_client_raises_the_same_errors_as_an_embedded_cluster(cluster: Client) -> None:
     with pytest.raises(UnknownService, match="no service 'x'"):
         cluster.service("x")
     with pytest.raises(UnknownNode):
@@ -155,15 +155,15 @@ def test_a_wrong_token_or_url_or_no_server_has_an_error_of_its_own(cluster: Clie
     assert issubclass(NoServer, Unavailable)
 
 
-def test_options_of_verbs_are_those_of_simulations() -> None:
+def test_a_simulation_accepts_every_option_of_a_client() -> None:
     verbs = "submit scale update rollback restart_service pause_update resume_update run_now delete deploy undeploy "
     verbs += "cut restore drain label add remove transfer rebalance "
     verbs += "stop_service start_service rollback_stack use_volume"
     for verb in verbs.split():
-        assert options(Client, verb) <= options(Simulation, verb), verb
+        assert list_options(Client, verb) <= list_options(Simulation, verb), verb
 
 
-def options(kind: type, verb: str) -> set[str]:
+def list_options(kind: type, verb: str) -> set[str]:
     parameters = signature(getattr(kind, verb)).parameters.values()
     return {parameter.name for parameter in parameters if parameter.kind is Parameter.KEYWORD_ONLY}
 
