@@ -1,6 +1,8 @@
-"""The options of `raftyard up` and `raftyard stack deploy`, as one value."""
+"""What the steps of `raftyard up` and `raftyard stack deploy` share: the user's options, and the server's facts."""
 
 from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
@@ -8,6 +10,10 @@ from raftyard.actors.projects.sources import Sources
 from raftyard.projects.service_choice import ALL_SERVICES, ServiceChoice
 
 from .options import IMPORT_IMAGE
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import StackDetail
+    from raftyard.projects.local_engine import LocalEngine
 
 
 class Deployment(msgspec.Struct, frozen=True, kw_only=True):
@@ -35,3 +41,14 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     rolls_back_on_failure: bool = False
     is_json: bool = False
     has_shown_dangers: bool = False
+
+
+class ServerFacts(NamedTuple):
+    """What the server had when the command began."""
+
+    stack: StackDetail | None
+    """None if the stack is new, or was removed."""
+    newest_release: int
+    """0 if there is none. A stack that was removed still has its releases."""
+    engine: LocalEngine | None
+    """The server's container engine, if it is on this machine and the deployment needs it."""

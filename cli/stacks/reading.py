@@ -12,6 +12,7 @@ from raftyard.actors.storage.installed_paths import COMMAND
 from raftyard.api.client import Client
 from raftyard.projects.document import compose_document
 from raftyard.projects.options import AccessOptions
+from raftyard.projects.server_facts import DeployedServices
 
 from ..system_command import run
 from .deployment_request import Deployment
@@ -20,7 +21,12 @@ from .questions import echo_needs, require_consent
 
 
 def read_project(
-    client: Client, deployment: Deployment, tell: Callable[[str], None], *, is_preview: bool = False
+    client: Client,
+    deployment: Deployment,
+    deployed: DeployedServices,
+    tell: Callable[[str], None],
+    *,
+    is_preview: bool = False,
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
     """Return the document for the server, and the directories to import, by volume. Raises Failed and RaftyardError."""
     given = click.get_current_context().params
@@ -40,6 +46,7 @@ def read_project(
         sources,
         deployment.name,
         options,
+        deployed,
         build=deployment.build is not False and not is_preview,
         builds_pulled=deployment.build is True,
         choice=deployment.choice,

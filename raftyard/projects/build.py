@@ -24,20 +24,27 @@ from raftyard.server.user_engine import user_engine
 from .docker_build import build_with_docker, needs_docker_build, uses_classic_builder
 from .images.delivery import DeliveryOptions, ImageDelivery
 from .images.running import keep_pulled_images, keep_rolled_back_builds, replace_undone_build
-from .server_facts import deployed_services
+from .server_facts import DeployedServices
 
 _REPORTED_S = 10.0
 
 
 def prepare_images(
-    client: Client, sources: Sources, document: dict[str, Any], stack: str, options: DeliveryOptions, *, build: bool
+    client: Client,
+    sources: Sources,
+    document: dict[str, Any],
+    stack: str,
+    deployed: DeployedServices,
+    options: DeliveryOptions,
+    *,
+    build: bool,
 ) -> None:
     """Build the images if the cluster runs containers, and upload the ones that it lacks; clusters that only simulate
     replicas need none. Without `build`, existing images are used. A changed image replaces the service's replicas, even
     if its name is the same. Raises RaftyardError."""
     delivery = ImageDelivery(client, stack, options)
     if not options.builds_pulled:
-        keep_pulled_images(client, delivery, document, stack, options.tell)
+        keep_pulled_images(delivery, document, stack, deployed, options.tell)
     services = {name: service for name, service in active_services(document).items() if isinstance(service, dict)}
     all_built = name_images(document, stack)
     names = {with_tag(str(document["services"][name]["image"])) for name in all_built}
@@ -53,10 +60,10 @@ def prepare_images(
         _build(sources, document, stack, built, delivery.platform)
     keeps_builds = not (build or options.is_preview)
     for image, same in users.items():
-        if keeps_builds and keep_rolled_back_builds(client, stack, same):
+        if keeps_builds and keep_rolled_back_builds(deployed, same):
             continue
         if not _use_local_image(delivery, document, same, built):
-            _keep_uploaded_image(client, stack, same, is_preview=options.is_preview)
+            _keep_uploaded_image(stack, deployed, same, is_preview=options.is_preview)
         elif keeps_builds and replace_undone_build(client, stack, same):
             _forget_builds(document, same)
             options.tell(f"this build of {image} was rolled back; to deploy it again, use `raftyard up --build`")
@@ -90,11 +97,13 @@ def _forget_builds(document: dict[str, Any], services: Mapping[str, Any]) -> Non
         document.get(FINDINGS, {}).get("builds", {}).pop(service["image"], None)
 
 
-def _keep_uploaded_image(client: Client, stack: str, services: Mapping[str, Any], *, is_preview: bool) -> None:
+def _keep_uploaded_image(
+    stack: str, deployed: DeployedServices, services: Mapping[str, Any], *, is_preview: bool
+) -> None:
     """Have services keep their last upload, for lack of a new build. That applies to the default image name, and in a
     preview to every name."""
-    for name, deployed in deployed_services(client, stack).items():
-        image = deployed["spec"].get("image", "")
+    for name, service in deployed.items():
+        image = service["spec"].get("image", "")
         is_meant = name in services and (is_preview or services[name]["image"] == default_image_name(stack, name))
         if is_meant and image.startswith("sha256:"):
             _pin_image(services[name], image)

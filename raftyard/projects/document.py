@@ -20,7 +20,7 @@ from .images.delivery import DeliveryOptions
 from .mounted_settings import note_trusted_ranges
 from .options import AccessOptions
 from .project_home import load_with_project_home
-from .server_facts import deployed_services
+from .server_facts import DeployedServices, deployed_services
 from .server_port import free_server_port
 from .service_choice import ALL_SERVICES, ServiceChoice, keep_orphans
 from .unset_variables import check_unset_variables
@@ -31,33 +31,35 @@ def compose_document(
     sources: Sources,
     name: str,
     access: AccessOptions,
+    deployed: DeployedServices,
     *,
     build: bool = False,
     builds_pulled: bool = False,
     choice: ServiceChoice = ALL_SERVICES,
 ) -> tuple[dict[str, Any], Mapping[str, str]]:
-    """Read the Compose files, and prepare them for this server.
+    """Read the Compose files, and prepare them for this server, which has the `deployed` services of the stack.
 
     Returns the document of the stack, and for an import the directories that its volumes need, by volume. With `build`,
     images are built first. Images that the cluster lacks are uploaded. Raises RaftyardError.
     """
     try:
-        sources, loaded = load_with_project_home(client, sources, name, choice, access.tell)
+        sources, loaded = load_with_project_home(client, sources, name, deployed, choice, access.tell)
     except WrongFile as error:
         raise InvalidRequest(str(error)) from None
     for warning in loaded.warnings:
         access.tell(f"{sources.label}: {warning}")
-    imports = prepare_access(client, sources, name, loaded, access)
-    check_unset_variables(client, sources, name, loaded, choice)
+    imports = prepare_access(client, sources, name, deployed, loaded, access)
+    check_unset_variables(client, sources, name, deployed, loaded, choice)
     delivery = DeliveryOptions(
         is_preview=access.is_preview,
         tell=access.remind or access.tell,
         has_terminal=bool(access.terminal),
         builds_pulled=builds_pulled,
     )
-    prepare_images(client, sources, loaded.document, name, delivery, build=build)
+    prepare_images(client, sources, loaded.document, name, deployed, delivery, build=build)
     free_server_port(client, loaded.document, access)
-    deployed = deployed_services(client, name)  # Only now, because questions and builds can take minutes.
+    # Questions and builds can take minutes, in which somebody else may have deployed the stack.
+    deployed = deployed_services(client, name)
     if access.is_up:
         publish_directly(client, name, loaded.document, deployed)
     keep_orphans(loaded.document, choice, deployed)

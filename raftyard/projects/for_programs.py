@@ -19,6 +19,7 @@ from .document import compose_document
 from .labels import find_compose_labels
 from .local_engine import LocalEngine, find_local_engine
 from .options import AccessOptions
+from .server_facts import deployed_services
 
 
 def read_for_program(
@@ -42,7 +43,7 @@ def read_for_program(
         engine = find_local_engine(client) if access.is_up else None
         if engine is not None:
             _refuse_takeover(engine, name)
-        document, _ = compose_document(client, sources, name, access, build=True)
+        document, _ = compose_document(client, sources, name, access, deployed_services(client, name), build=True)
         if access.is_up:
             document[COMPOSE_LABELS] = find_compose_labels(sources, name) if engine else {}
     except WrongFile as error:

@@ -21,11 +21,11 @@ from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.api.client import Client
 
 from .options import AccessOptions
-from .server_facts import ask_about_mounts, deployed_services, describe_host, services_elsewhere
+from .server_facts import DeployedServices, ask_about_mounts, describe_host, services_elsewhere
 
 
 def prepare_access(
-    client: Client, sources: Sources, stack: str, loaded: Loaded, options: AccessOptions
+    client: Client, sources: Sources, stack: str, deployed: DeployedServices, loaded: Loaded, options: AccessOptions
 ) -> Mapping[str, str]:
     """Change the loaded document, and return the directories to import, by volume. Raises RaftyardError."""
     document, folder = loaded.document, project_folder(sources)
@@ -33,7 +33,7 @@ def prepare_access(
     if not (options.send or loaded.relative or find_needs(ServerHost(), stack, read_all(), {})):
         return {}  # Even a host that allows nothing can run it.
     host = describe_host(client) if options.is_up or loaded.relative else ServerHost()
-    deployed, is_on_server = deployed_services(client, stack), options.is_up and host.is_here
+    is_on_server = options.is_up and host.is_here
     elsewhere = services_elsewhere(client, host, stack, document, deployed) if is_on_server else frozenset()
     up_command = command_line("up", *sources.file_options(), "-p", stack, cluster=options.cluster)
     paths = PathOptions(

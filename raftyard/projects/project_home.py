@@ -12,14 +12,19 @@ from raftyard.actors.runtimes.containers.compose_containers import COMPOSE, proj
 from raftyard.api.client import Client
 
 from .local_engine import find_local_engine
-from .server_facts import deployed_services
+from .server_facts import DeployedServices
 from .service_choice import ServiceChoice, load_chosen
 
 _HOME = re.compile(r"/root|/home/[^/]+")
 
 
 def load_with_project_home(
-    client: Client, sources: Sources, stack: str, choice: ServiceChoice, tell: Callable[[str], None]
+    client: Client,
+    sources: Sources,
+    stack: str,
+    deployed: DeployedServices,
+    choice: ServiceChoice,
+    tell: Callable[[str], None],
 ) -> tuple[Sources, Loaded]:
     """Load the files. If the project's mounts show that `~` has meant another home so far, it still does. Raises
     WrongFile."""
@@ -33,7 +38,7 @@ def load_with_project_home(
         return sources, loaded
     homes = [
         bind.source.removesuffix(rest)
-        for bind in _list_binds_in_use(client, stack)
+        for bind in _list_binds_in_use(client, stack, deployed)
         if (rest := below_home.get((bind.service, bind.target))) is not None and bind.source.endswith(rest)
     ]
     earlier = next(filter(_HOME.fullmatch, homes), "")
@@ -47,14 +52,13 @@ def load_with_project_home(
     return at_earlier, reloaded
 
 
-def _list_binds_in_use(client: Client, stack: str) -> Iterator[Bind]:
+def _list_binds_in_use(client: Client, stack: str, deployed: DeployedServices) -> Iterator[Bind]:
     """Yield the mounts of the deployed stack, or else the mounts of Compose's containers."""
-    services = deployed_services(client, stack)
-    for name, service in services.items():
+    for name, service in deployed.items():
         for mount in service["spec"].get("volumes", ()):
             if mount.get("type") == "bind":
                 yield Bind(name, mount["source"], mount["target"], mount.get("read_only", False))
-    if not services and (engine := find_local_engine(client)):
+    if not deployed and (engine := find_local_engine(client)):
         for row in engine.list_containers(project_filter(stack)):
             name = row["Labels"].get(f"{COMPOSE}service", "")
             for mount in row.get("Mounts") or ():

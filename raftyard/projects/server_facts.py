@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -15,6 +15,9 @@ from raftyard.actors.projects.relative_paths import ServerMounts
 from raftyard.actors.projects.server_host import ServerHost
 from raftyard.api.calling.http_client import TooOld
 from raftyard.api.client import Client
+
+DeployedServices = Mapping[str, Any]
+"""The services that a stack has, by their names in the Compose file."""
 
 
 def describe_host(client: Client) -> ServerHost:
@@ -29,9 +32,13 @@ def describe_host(client: Client) -> ServerHost:
 def deployed_services(client: Client, stack: str) -> dict[str, Any]:
     """Fetch the services that the stack has now, by their names in the Compose file."""
     with suppress(NotFound, NotPermitted):
-        services = client.ask("GET", f"stacks/{stack}")["services"]
-        return {service["name"].removeprefix(f"{stack}_"): service for service in services}
+        return index_services(stack, client.ask("GET", f"stacks/{stack}")["services"])
     return {}
+
+
+def index_services(stack: str, services: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
+    """Return the services of a stack by their names in the Compose file."""
+    return {service["name"].removeprefix(f"{stack}_"): service for service in services}
 
 
 def services_elsewhere(

@@ -30,6 +30,7 @@ from raftyard.actors.projects.services import name_images
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder, variable_files
 from raftyard.api.client import Client
 
+from .server_facts import DeployedServices
 from .service_choice import ServiceChoice, load_chosen
 
 MAX_SHOWN = 20
@@ -44,23 +45,26 @@ Place = tuple[str, ...]
 """A service, and the path of a value in its spec."""
 
 
-def check_unset_variables(client: Client, sources: Sources, stack: str, loaded: Loaded, choice: ServiceChoice) -> None:
+def check_unset_variables(
+    client: Client, sources: Sources, stack: str, deployed: DeployedServices, loaded: Loaded, choice: ServiceChoice
+) -> None:
     """Raise InvalidRequest if the deployed stack has a value where an unset variable would leave none."""
     unset = sorted({*loaded.unset, *_find_silently_unset(sources, loaded.document)})
     if not unset:
         return
     name_images(loaded.document, stack)
+    if not deployed:
+        return  # Nothing is in use yet.
     try:
-        deployed = client.ask("GET", f"stacks/{stack}")
         planned = client.ask("POST", "plan", {"stack": {"name": stack, "document": loaded.document}})
     except (NotFound, InvalidRequest):
-        return  # Nothing is in use yet, or the deployment itself explains what is invalid.
+        return  # The deployment itself explains what is invalid.
     changes = {
         (service["name"], change["field"]): change for service in planned["services"] for change in service["changes"]
     }
     if all(map(_is_routine, changes.values())) and not planned["services_not_shown"]:
         return
-    before = dict(_flatten({service["name"]: service["spec"] for service in deployed["services"]}))
+    before = dict(_flatten({service["name"]: service["spec"] for service in deployed.values()}))
     emptied: dict[tuple[str, str], list[str]] = {}
     after = _read_texts(stack, loaded.document) or {}
     for names, marked in _mark_variables(sources, stack, choice, unset):

@@ -132,9 +132,9 @@ def test_under_sudo_home_is_the_users_unless_the_stack_has_another(monkeypatch, 
     monkeypatch.setattr(pwd, "getpwnam", lambda name: SimpleNamespace(pw_dir=f"/home/{name}"))
     write(volumes=f"['{written}:/data']")
     spec = {"volumes": [{"type": "bind", "source": deployed, "target": "/data"}] if deployed else []}
-    client, notes = SimpleNamespace(ask=lambda *_: {"services": [{"name": "shop_db", "spec": spec}]}), []
+    services, notes = {"db": {"spec": spec}}, []
 
-    sources, loaded = load_with_project_home(client, Sources(), "shop", ALL_SERVICES, notes.append)
+    sources, loaded = load_with_project_home(None, Sources(), "shop", services, ALL_SERVICES, notes.append)
 
     assert [bind.source for bind in binds_in(loaded.document)] == [mounted]
     assert bool(notes) == (mounted != "/home/ann/db")

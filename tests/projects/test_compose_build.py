@@ -45,6 +45,6 @@ def test_images_are_built_unless_the_server_turns_out_to_run_no_containers(serve
     monkeypatch.setattr(polling.time, "sleep", lambda _: None)
 
     document = {"services": {"web": {"build": "."}}}
-    compose_build.prepare_images(server, None, document, "shop", DeliveryOptions(), build=True)
+    compose_build.prepare_images(server, None, document, "shop", {}, DeliveryOptions(), build=True)
 
     assert (builds, server.reports) == (built, [])

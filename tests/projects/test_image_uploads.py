@@ -22,6 +22,7 @@ from raftyard.projects.images import delivery, upload
 from raftyard.projects.images.delivery import DeliveryOptions
 from raftyard.projects.images.progress import UploadProgress
 from raftyard.projects.images.saved_image import SavedImage
+from raftyard.projects.server_facts import deployed_services
 
 LAYERS = (b"base", b"twice", Random(1).randbytes(3000), b"twice", bytes(600_000))
 DIGESTS = tuple(map(digest_of, LAYERS))
@@ -166,7 +167,9 @@ def prepare(monkeypatch):
             monkeypatch.setattr(delivery.ImageDelivery, "inspect_image", lambda *_: None)
         services = {"web": {"build": "."} | web, "worker": {"image": "shop-web:latest", "pull_policy": "always"}}
         options = DeliveryOptions(is_preview=is_preview)
-        build.prepare_images(server, None, {"services": services}, "shop", options, build=is_built)
+        build.prepare_images(
+            server, None, {"services": services}, "shop", deployed_services(server, "shop"), options, build=is_built
+        )
         return services
 
     return prepare

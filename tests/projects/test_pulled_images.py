@@ -21,8 +21,7 @@ PULLED = {"pinned_image": "hub.test/app@sha256:1", "spec": {}}
     ],
 )
 def test_only_a_pulled_image_prevents_the_build_and_the_user_is_told(deployed, has_pulled, settings, is_built):
-    server = SimpleNamespace(ask=lambda *_: {"services": [deployed | {"name": "shop_web"}] if deployed else []})
     web, notes = {"image": "hub.test/app", "build": "."} | settings, []
     machine = SimpleNamespace(has_pulled=lambda _: has_pulled)
-    keep_pulled_images(server, machine, {"services": {"web": web}}, "shop", notes.append)
+    keep_pulled_images(machine, {"services": {"web": web}}, "shop", {"web": deployed} if deployed else {}, notes.append)
     assert ("build" in web, "--build" in "".join(notes)) == (is_built, not is_built)

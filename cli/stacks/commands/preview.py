@@ -9,7 +9,7 @@ from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.api.client import Client
 from raftyard.projects.local_engine import find_local_engine
-from raftyard.projects.server_facts import describe_host
+from raftyard.projects.server_facts import deployed_services, describe_host
 
 from ..deployment import find_takeover
 from ..deployment_request import Deployment
@@ -21,11 +21,10 @@ from ..reading import read_project
 def preview_deployment(client: Client, deployment: Deployment) -> None:
     """Print the plan. Raises Failed if the deployment would be refused, or Exit if more replicas would wait."""
     sources, name, is_up = deployment.sources, deployment.name, deployment.is_up
-    document, _ = read_project(client, deployment, echo_note, is_preview=True)
+    document, _ = read_project(client, deployment, deployed_services(client, name), echo_note, is_preview=True)
     if is_up:
         document[COMPOSE_LABELS] = {}
-        engine = find_local_engine(client)
-        if engine and (takeover := find_takeover(client, engine, deployment, document)):
+        if takeover := find_takeover(client, find_local_engine(client), deployment, document):
             takeover.compare()
             echo_note(f"Docker Compose has containers of {name}; the stack would replace them, and keep their data")
     if unknown := list(_list_unplanned(deployment, document)):

@@ -11,12 +11,16 @@ from raftyard.actors.projects.services import default_image_name
 from raftyard.api.calling.http_client import TooOld
 from raftyard.api.client import Client
 
-from ..server_facts import deployed_services
+from ..server_facts import DeployedServices
 from .delivery import ImageDelivery
 
 
 def keep_pulled_images(
-    client: Client, delivery: ImageDelivery, document: dict[str, Any], stack: str, tell: Callable[[str], None]
+    delivery: ImageDelivery,
+    document: dict[str, Any],
+    stack: str,
+    deployed: DeployedServices,
+    tell: Callable[[str], None],
 ) -> None:
     """Remove `build` from the services that run a pulled image. Usually CI publishes it, and the checkout is old."""
     named = {
@@ -25,7 +29,6 @@ def keep_pulled_images(
         if isinstance(service, dict) and service.get("build") and service.get("pull_policy") != "build"
         if service.get("image") not in (None, "", default_image_name(stack, name))
     }
-    deployed = deployed_services(client, stack) if named else {}
     for name, service in named.items():
         if _runs_pulled_image(delivery, str(service["image"]), deployed.get(name, {})):
             del service["build"]
@@ -49,10 +52,9 @@ def keep_build_mark(service: dict[str, Any], deployed: Mapping[str, Any]) -> Non
         service["x-raftyard"] = {"force_update": mark} | (service.get("x-raftyard") or {})
 
 
-def keep_rolled_back_builds(client: Client, stack: str, services: Mapping[str, Any]) -> bool:
+def keep_rolled_back_builds(deployed: DeployedServices, services: Mapping[str, Any]) -> bool:
     """Keep services with the same image from following its name, if a rollback has left that with the rejected build.
     Returns whether it has. The hosts still notice a newer one."""
-    deployed = deployed_services(client, stack)
     images = {name: service["spec"].get("image") for name, service in deployed.items()}
     same = [name for name, service in services.items() if images.get(name) == service["image"]]
     if not any(deployed[name].get("has_rejected_image") for name in same):
