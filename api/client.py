@@ -21,7 +21,7 @@ from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, TypeVar, Unpack, cast
 from urllib.parse import quote
 
-from raftyard.actors.errors import Conflict, InvalidRequest, NotFound, NotPermitted
+from raftyard.actors.errors import Conflict, InvalidRequest, NotFound, NotPermitted, RaftyardError
 from raftyard.actors.rollouts.changes import (
     IDEMPOTENT,
     ONCE,
@@ -63,6 +63,8 @@ if TYPE_CHECKING:
 
 Changed = Mapping[str, Any] | Sequence[Mapping[str, Any]]
 """The answer of a method that changes services or stacks."""
+_WHILE_WAITING = ("reason", "waiting", "next_attempt_s", "depends_on_unmet", "pull")
+"""The keys that a service only has until its replicas run."""
 _Change = TypeVar("_Change", bound=Mapping[str, Any])
 _Verb = TypeVar("_Verb", bound=Callable[..., Any])
 
@@ -175,7 +177,7 @@ class Client(OutputVerbs):
 
     def resume_update(self, services: str | Iterable[str]) -> list[ServiceDetail]:
         """Resume the paused updates of services."""
-        return [self._ask("POST", path_of("services", name, "resume")) for name in listed(services)]
+        return self._act_on_services("resume", services, None)
 
     def run_now(self, services: str | Iterable[str]) -> list[ServiceDetail]:
         """Run cron services now, whatever their schedules say."""
@@ -225,8 +227,7 @@ class Client(OutputVerbs):
         put = partial(send_within, partial(self._ask, "PUT", path_of("stacks", name), body), change.within_s)
         deployed = cast("StackDetail", change.send(put, IDEMPOTENT))
         self._report_deployment(deployed)
-        self._await_rollout(change, [deployed])
-        return deployed
+        return self._await_rollout(change, [deployed])[0]
 
     def undeploy(self, stacks: str | Iterable[str], *, within: Within = None) -> list[Done]:
         """Remove stacks with all their services. With `within`, wait until their replicas have ended."""
@@ -262,7 +263,7 @@ class Client(OutputVerbs):
     def wait(self, changed: Changed, *, within: str | float) -> None:
         """Wait until a change of services or of a stack has succeeded. `changed` is what its verb has returned."""
         answers = [changed] if isinstance(changed, Mapping) else list(changed)
-        self._await_rollout(self._begin_change("wait", within), answers)
+        self._await_verdict(self._begin_change("wait", within), answers)
 
     # -- volumes
 
@@ -304,10 +305,12 @@ class Client(OutputVerbs):
         if within is not None:
             change.send(reader.prepare, ONCE)
         answers = [self._send(change, "PATCH", path_of("nodes", name), body) for name in listed(nodes)]
-        if within is None or not answers:
+        if not change.needs_verdict or not answers:
             return answers
         drained = [answer["id"] for answer in answers]
         verdict = change.await_verdict(lambda _: reader.read(drained), drain_error)
+        if verdict is None:
+            return answers
         return [answer | {"verdict": verdict} for answer in answers]
 
     def activate(self, nodes: str | Iterable[str]) -> list[NodeFacts]:
@@ -414,9 +417,21 @@ class Client(OutputVerbs):
         return self._await_rollout(change, changed)
 
     def _await_rollout(self, change: Change, changed: list[_Change]) -> list[_Change]:
-        if changed and change.within_s is not None:
+        """Wait for the change if it has a `within`, and return its answers with the state after that."""
+        self._await_verdict(change, changed)
+        return changed if change.within_s is None else [self._refresh_answer(answer) for answer in changed]
+
+    def _await_verdict(self, change: Change, changed: Sequence[Mapping[str, Any]]) -> None:
+        if changed and change.needs_verdict:
             change.await_verdict(RolloutReader(self, versions_in(changed)).read, rollout_error)
-        return changed
+
+    def _refresh_answer(self, answer: _Change) -> _Change:
+        try:
+            current = self.ask("GET", path_of("stacks" if "services" in answer else "services", answer["name"]))
+        except RaftyardError:
+            return answer  # The change has succeeded, whatever has happened since.
+        kept = {key: value for key, value in answer.items() if key not in _WHILE_WAITING}
+        return cast("_Change", kept | current | {"version": answer["version"]})
 
     def _remove(self, verb: str, paths: list[str], within: Within) -> list[Done]:
         change = self._begin_change(verb, within)

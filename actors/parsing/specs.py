@@ -67,9 +67,17 @@ def read_spec(body: object, *, name: str = "") -> ServiceSpec:
 
 def check_types(body: object) -> ServiceSpec:
     """Convert a body to a spec, without checking whether its fields are compatible. Raises InvalidCall."""
+    _refuse_description(body)
     if isinstance(body, Mapping) and isinstance(body.get("backups"), list | tuple):
         body = {**body, "backups": [with_stated_pause(backup) for backup in body["backups"]]}
     return converted(_with_meanings(body) if isinstance(body, Mapping) else body, ServiceSpec, EXAMPLE)
+
+
+def _refuse_description(body: object) -> None:
+    """Recognise the answer to a GET of a service, which users send back after editing it. Raises InvalidCall."""
+    if isinstance(body, Mapping) and isinstance(body.get("spec"), Mapping):
+        hint = 'send only the object in "spec"; the other fields describe the state of the service'
+        raise InvalidCall("$.spec", "unknown field spec", hint, key="spec")
 
 
 def _in_usual_spelling(spec: ServiceSpec) -> ServiceSpec:
@@ -102,6 +110,7 @@ def merge(spec: ServiceSpec, patch: object) -> dict[str, Any]:
     body = spec_view(spec, rules=0)  # What had to be hidden is hidden already.
     if not isinstance(patch, Mapping):
         raise InvalidCall("$", "expected an object", 'send what is to change, for example {"replicas": 5}')
+    _refuse_description(patch)
     merged = _merged(body, patch, ServiceSpec, "$")
     assert isinstance(merged, dict)
     SizeLimit("the spec").add(merged, "$")

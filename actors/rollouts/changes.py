@@ -61,6 +61,11 @@ class Change:
         """For how long its requests have waited for a leader."""
 
     @property
+    def needs_verdict(self) -> bool:
+        """Whether anything waits for the result of the change."""
+        return self.within_s is not None
+
+    @property
     def left_s(self) -> float:
         """The time that elections have left of `within_s`."""
         used_s = max(0.0, self._delay_s - self._connection.patience_s)

@@ -192,6 +192,13 @@ class Inside:
         agent = self.agent(node)
         return agent is not None and agent.has_assignments
 
+    def list_cuts(self) -> set[tuple[str, str]]:
+        """List the links that are cut, without visiting the million links of a large cluster."""
+        if self.hosts is not None:
+            return {(link.source, link.target) for link in self.links if link.cut}
+        front = self.front
+        return set() if front is None else set(front._cuts)
+
     def is_cut(self, source: str, target: str) -> bool:
         if self.hosts is not None:
             return self.hosts.find_path(source, target) in self.hosts.network.cuts

@@ -91,6 +91,10 @@ class OperatorView:
     def status(self) -> Status:
         return self._read_status()
 
+    @property
+    def has_hosts(self) -> bool:
+        return self._stage.hosts is not None
+
     def service(self, name: str) -> ServiceView:
         self._subjects["service", name] = None
         return self._view.service(name)
@@ -102,15 +106,15 @@ class OperatorView:
         visited = hosts.list_reachable()
         if by is not None:
             visited = [host for host in hosts.hosts if host.has_power and (by == host.name or by in host.home.nodes)]
-        is_served = is_domain_served if name in self._list_known("domain") else is_service_served
+        is_served = is_domain_served if name in self.list_known("domain") else is_service_served
         return is_served(hosts, name, visited)
 
     def lost(self, name: str | None = None) -> float:
         """Return the seconds of writes that a volume or service has lost, or the most that any has."""
         self._subjects["lost", name or ""] = None
-        return self._measure_losses().get(name or "", 0.0)
+        return self.measure_losses().get(name or "", 0.0)
 
-    def _measure_losses(self) -> dict[str, float]:
+    def measure_losses(self) -> dict[str, float]:
         everywhere = [service.name for service in self._view.services if service.mode.startswith("global")]
         losses = self._need_hosts("lost").lost_data.measure_losses(everywhere)
         return losses | {"": max(losses.values())} if losses else {}
@@ -120,25 +124,25 @@ class OperatorView:
             raise LookupError(f"{function}() needs separate hosts; start the cluster with `hosts`")
         return self._stage.hosts
 
-    def _list_known(self, kind: str) -> dict[str, None]:
+    def list_known(self, kind: str) -> dict[str, None]:
         return self._stage.environment.recorder.subjects.setdefault((self._stage.cluster, kind), {})
 
     def find_unknown_subject(self) -> str | None:
         """Say which of the `subjects` has never existed. A condition about it cannot check anything."""
-        services = self._list_known("service")
+        services = self.list_known("service")
         for function, name in self._subjects:
             if function in ("node", "host"):
                 hosts = self._stage.hosts.hosts if self._stage.hosts and function == "host" else ()
-                known = [*self._list_known("node"), *self._stage.names(), *[host.name for host in hosts]]
+                known = [*self.list_known("node"), *self._stage.names(), *[host.name for host in hosts]]
                 if name not in known:
                     return f"there has never been a {function} {name!r}{nearest(name, dict.fromkeys(known))}"
             elif function == "lost":
-                written = [known for known in self._measure_losses() if known]
+                written = [known for known in self.measure_losses() if known]
                 if not written:
                     return "no replica has written to any volume"
                 if name and name not in written:
                     return f"no replica has written to a volume {name!r}{nearest(name, written)}"
-            elif name not in services and name not in (domains := self._list_known("domain")):
+            elif name not in services and name not in (domains := self.list_known("domain")):
                 services |= dict.fromkeys([service.name for service in self._view.services])
                 if name not in services:
                     what = "service" if function == "service" else "domain or service"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from functools import partial
 from random import Random, SystemRandom
 from typing import Any
 
@@ -13,7 +12,6 @@ import msgspec
 from ..parsing.yaml_document import Mistake
 from ..system import Event
 from .chaos import play_chaos
-from .checkers.early_checks import EarlyChecks
 from .document import WrongScenario
 from .existing_cluster import check_outside
 from .format import (
@@ -147,7 +145,6 @@ class _Run:
         self.seed = seed
         self.clock = clock
         self.step: Step | None = None
-        self.warnings: tuple[str, ...] = ()
 
     def play(self) -> Outcome:
         began = time.process_time()
@@ -187,7 +184,7 @@ class _Run:
             not_mended=tuple(sim.not_mended()),
             outages=tuple(sim.list_outages()),
             sometimes=self._collect_sometimes(sim),
-            warnings=(*(() if failure else self.warnings), *dict.fromkeys(noticed)),
+            warnings=(*(() if failure else self.scenario.warnings), *dict.fromkeys(noticed)),
         )
 
     def _collect_sometimes(self, sim: Simulation) -> dict[str, bool]:
@@ -196,6 +193,7 @@ class _Run:
         return {name: sim.sometimes_held.get(name, False) for name in names}
 
     def _list_notes(self, sim: Simulation) -> Iterator[str]:
+        yield from sim.notes
         by_reason: dict[str, list[str]] = {}
         for name, reason in sim.watch.unexercised.items():
             by_reason.setdefault(reason, []).append(name)
@@ -211,23 +209,14 @@ class _Run:
         sim.emit("scenario-started", scenario=self.scenario.title, seed=self.seed, clock=self.clock)
         for condition in self.scenario.conditions:
             sim.always(condition)
-        has_hosts = sim.hosts is not None or bool(getattr(self.door, "hosts", ()))
-        early = EarlyChecks(self.scenario, partial(_held_without_fault, sim), has_hosts=has_hosts)
         for step in self.scenario.steps:
             self.step = step
-            if step.at is not None:
-                sim.pass_until(ns_of(step.at))
-            began_ns, waits = sim.now_ns, sim._waits
-            early.begin_step(step)
+            sim._early_checks.step = str(step)
             play_step(sim, step)
-            early.end_step(step, began_ns, sim.now_ns, has_waited=sim._waits > waits)
         self.step = None
         if self.scenario.chaos is not None:
-            play_chaos(sim, self.scenario.chaos)
-        sim.finish_timed_faults()
-        if not sim.watch.is_watching("converges"):  # That ends all faults first, which changes may be waiting for.
-            sim._open_changes.let_settle()
-        self.warnings = (*self.scenario.warnings, *early.list_warnings(sim.now_ns))
+            with sim._early_checks.ignoring_faults():
+                play_chaos(sim, self.scenario.chaos)
         sim.end()
         sim.emit("scenario-ended", passed=True)
 
@@ -255,11 +244,6 @@ class _Run:
         reason = f"{type(error).__name__}: {error}"
         failed = self._failure(sim, ScenarioFailed(reason))
         return msgspec.structs.replace(failed, promise="no actor crashes", reason=reason, action="", is_vacuous=False)
-
-
-def _held_without_fault(sim: Simulation, check: Step) -> bool:
-    with sim.acting_in(check.in_ or sim.cluster):
-        return sim._held_without_fault(check.condition or check.argument)
 
 
 def play_step(sim: Simulation, step: Step) -> None:

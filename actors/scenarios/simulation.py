@@ -46,10 +46,17 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
         """See Stage.end. With the property `converges`, the cluster has to settle first."""
         if self.watch.is_watching("converges"):
             self.finish_timed_faults()
+            self._early_checks.end_all_lasting()  # Settling ends the faults, so its time does not count.
             self.settle()
             if self.is_live:  # Verdicts would only add real seconds of monitoring.
                 self._open_changes.forget()
         super().end()
+
+    def end_with_yard(self) -> None:
+        """End like `end`. Timed faults end with their Yard, so they only last if a condition still watches them."""
+        if self._early_checks.has_lasting_checks or self.sometimes_held:
+            self.finish_timed_faults()
+        self._check_at_end()
 
     def settle(self, within: str | float = "60s") -> None:
         """End all faults, and wait until the cluster has reached its desired state. Raises ScenarioFailed

@@ -22,6 +22,7 @@ from ..orchestrator import start_orchestrator
 from ..requests import DescribeCluster, DescribeConnections, DescribeSettings, ListClusters
 from ..rollouts.changes import Connection
 from ..system import ActorError, Event, Promise, System
+from .checkers.early_checks import EarlyChecks
 from .checkers.one_machine import DataStaysOnItsHost
 from .checkers.open_changes import OpenChanges
 from .cluster_settings import make_settings
@@ -164,6 +165,16 @@ class Stage(Targets):
         self._open_changes = OpenChanges(self)
         self.warn: Callable[[str], object] = _warn_caller
         """Reports why a check may have passed by accident."""
+        self.notes: list[str] = []
+        """What the report of a run should mention, although it is no reason for a warning."""
+        self._early_checks = EarlyChecks(
+            lambda: self.now_ns,
+            self._warn_unless_failed,
+            has_hosts=has_hosts or bool(getattr(door, "hosts", ())),
+            election_ns=ns_of(shape.raft.election_max),
+        )
+        # A live Yard is a running program, not a test.
+        self._early_checks.is_enabled = not (self.is_live and environment is not None)
         self._faults: list[Fault] = []
         """On an existing cluster: all faults that were started."""
 
@@ -237,9 +248,17 @@ class Stage(Targets):
         """Wait until all timed faults have ended and all changes have settled, and check all properties for the last
         time. Raises ScenarioFailed."""
         self.finish_timed_faults()
+        self._check_at_end()
+
+    def _check_at_end(self) -> None:
         self._open_changes.let_settle()
+        self._early_checks.end_all_lasting()
         self.watch.end()
         self.check()
+
+    def _warn_unless_failed(self, text: str) -> None:
+        if self.watch.broken is None:
+            self.warn(text)
 
     def finish_timed_faults(self) -> None:
         """Let time pass until everything that has a `for` has ended."""
@@ -303,6 +322,9 @@ class Stage(Targets):
         self._count += 1
         heappush(self._agenda, (self.now_ns + delay_ns, self._count, self._here(action)))
 
+    def prepare_fault(self) -> None:
+        """Called by the verbs of faults before they change anything."""
+
     def fault(
         self,
         verb: str,
@@ -310,8 +332,11 @@ class Stage(Targets):
         undo: Callable[[], None],
         for_: str | float | None,
         begin: Callable[[], None] = lambda: None,
+        *,
+        is_awaited: bool = False,
     ) -> Fault:
-        """Start a fault of these nodes or links with `begin`. With `for_`, it ends by itself."""
+        """Start a fault of these nodes or links with `begin`. With `for_`, it ends by itself. `is_awaited` says that
+        the verb will wait for its effect."""
         has_begun = False
 
         def undone() -> None:
@@ -327,6 +352,8 @@ class Stage(Targets):
         begin()
         has_begun = True
         self.emit("fault-started", verb=verb, of=of)
+        if not is_awaited:
+            self._early_checks.note_fault(str(made))
         if for_ is not None:
             self.later(ns_of(for_), made.undo)
         return made

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from threading import Condition, Event, RLock, Thread
 from typing import Any, TypeVar, cast
 
@@ -12,12 +13,14 @@ from msgspec.structs import replace
 
 from raftyard.actors.messages import LinkPolicy
 from raftyard.actors.orchestrator import OrchestratorSettings
+from raftyard.actors.rollouts.changes import Change, Connection
 from raftyard.actors.scenarios import Fault, ScenarioFailed, Simulation
 from raftyard.actors.scenarios.environment import LiveEnvironment, VirtualEnvironment
 from raftyard.actors.scenarios.format import ClusterShape
 from raftyard.actors.scenarios.quantities import epoch_ns_of
 from raftyard.actors.scenarios.stage import Door
-from raftyard.actors.system import AskTimeout, Live, Promise, Virtual
+from raftyard.actors.scenarios.verbs.changes import StepChange
+from raftyard.actors.system import AskTimeout, Live, Promise, SystemClosed, Virtual
 from raftyard.actors.units import ns_from_s
 from raftyard.api.errors import Conflict
 
@@ -124,12 +127,52 @@ class VirtualStage(SimulatedTime):
             promise.fail(AskTimeout(f"{name!r} did not answer within {timeout_s:g} s"))
             return promise
 
+    def leave_open(self, verb: str, read_progress: Callable[[Simulation], str | None] | None) -> None:
+        """Let `end` wait for a change that has no verdict or, without `read_progress`, for the replicas."""
+        with self.lock:
+            change = StepChange(self.simulation, verb, None)
+            if read_progress is None:
+                change.leave_replicas_open()
+            else:
+                change.leave_open(partial(read_progress, self.simulation))
+
+    def end(self) -> None:
+        """Let changes settle, and make the final checks unless one has failed already. Raises ScenarioFailed."""
+        with self.lock, suppress(SystemClosed):
+            if self.simulation.watch.broken is None:
+                self.simulation.end_with_yard()
+
     def set_speed(self, speed: float) -> None:
         if speed:
             raise _clock_is_taken()
 
     def rewind(self, to_ns: int) -> None:
         raise _clock_is_taken()
+
+
+class TrackedChange(Change):
+    """A change that a virtual Yard sends over REST. Its simulation tracks it like a step of a scenario, so that checks
+    cannot pass before it, and the Yard does not close before it has settled."""
+
+    def __init__(self, connection: Connection, verb: str, within_s: float | None, stage: VirtualStage) -> None:
+        super().__init__(connection, verb, within_s)
+        self._lock = stage.lock
+        with self._lock:
+            self._step = StepChange(stage.simulation, verb, within_s)
+
+    @property
+    def needs_verdict(self) -> bool:
+        return True
+
+    def await_verdict(self, read: Callable[[float | None], Any], error_of: Any) -> Any:
+        with self._lock:
+            self._step.track(partial(self._step.read_verdict_progress, read))
+        return super().await_verdict(read, error_of)
+
+    def await_rebalance(self, plan: dict[str, Any], read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+        with self._lock:
+            self._step.track(lambda: "replicas still move" if read()["state"] == "running" else None)
+        return super().await_rebalance(plan, read)
 
 
 def act_on_stage(stage: LiveStage | VirtualStage, act: Callable[[Simulation], _Result]) -> _Result:

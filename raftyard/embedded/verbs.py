@@ -74,6 +74,10 @@ class Verbs(Client, ABC):
     def _need_process(self, what: str) -> object:
         """Raise InvalidRequest if the cluster runs in another process."""
 
+    @abstractmethod
+    def _leave_open(self, verb: str, read_progress: Callable[[Simulation], str | None] | None = None) -> None:
+        """In virtual time, let the end wait for a change that has no verdict. By default, it waits for the replicas."""
+
     def _on_stage(self, act: Callable[[Simulation], _Result]) -> _Result:
         from .stages import act_on_stage
 
@@ -133,6 +137,20 @@ class Verbs(Client, ABC):
 
     # -- services
 
+    def submit(self, body: Mapping[str, Any], *, within: Within = None) -> CallView:
+        """Submit a service call."""
+        call = super().submit(body, within=within)
+        if within is None:
+            self._leave_open("submit", lambda simulation: simulation._read_call_progress(call["service_id"]))
+        return call
+
+    def run_now(self, services: str | Iterable[str]) -> list[ServiceDetail]:
+        """Run cron services now, whatever their schedules say."""
+        names = listed(services)
+        answers = super().run_now(names)
+        self._leave_open("run_now", lambda simulation: simulation._read_run_progress(names))
+        return answers
+
     def _report_deployment(self, deployed: StackDetail) -> None:
         for warning in deployed.get("warnings", ()):
             log_notice(f"stack {deployed['name']}: {warning['path']}: {warning['message']}")
@@ -179,6 +197,7 @@ class Verbs(Client, ABC):
         answers = []
         for target, changes in labels.items():
             answers += super().label(dict.fromkeys(self._select_nodes(target), changes))
+        self._leave_open("label")
         return answers
 
     def remove(self, nodes: str | Iterable[str], *, within: Within = None) -> list[Done]:
@@ -202,7 +221,9 @@ class Verbs(Client, ABC):
         """Continue with the data that a node has of a volume. Raises Conflict unless it is the newest, or you
         `accept_loss`."""
         target = self._on_stage(methodcaller("node_of", node, "use_volume: select")) if _is_group(node) else node
-        return super().use_volume(volume, target, accept_loss=accept_loss)
+        answer = super().use_volume(volume, target, accept_loss=accept_loss)
+        self._leave_open("use_volume")
+        return answer
 
     def _select_nodes(self, nodes: str | Iterable[str]) -> list[str]:
         names = listed(nodes)

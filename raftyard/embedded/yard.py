@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Generator, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from functools import partial
 from http.client import HTTPResponse
@@ -15,8 +15,10 @@ import msgspec
 
 from raftyard.actors.errors import InvalidRequest, NoLeader, TimedOut, Unavailable, UnknownService
 from raftyard.actors.messages.stack_bodies import StrPath
+from raftyard.actors.rollouts.changes import Change
 from raftyard.actors.system import Live, System, SystemClosed
 from raftyard.actors.units import s_from_ns
+from raftyard.api.calling.arguments import Within
 from raftyard.api.calling.exchange import HttpRequest
 from raftyard.api.calling.http_client import TIMEOUT_S, Answer
 from raftyard.api.calling.output import LogLine
@@ -35,6 +37,8 @@ from .wsgi import DirectResponse, MountedApp
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIApplication
+
+    from raftyard.actors.scenarios import Simulation
 
     from .setting_types import YardSettings
     from .stages import LiveStage, VirtualStage
@@ -103,7 +107,7 @@ class Yard(Verbs):
         except CannotStart as error:
             raise CannotStart(name_arguments(error)) from None
         with ExitStack() as on_failure:
-            on_failure.callback(self.close)
+            on_failure.callback(self._release)
             with suppress(Unavailable):  # As one of several hosts, it may have to wait for the others.
                 self.ask("GET", "services", limit=1)
             on_failure.pop_all()
@@ -122,7 +126,7 @@ class Yard(Verbs):
         self._server, self._app = server, MountedApp(server.server.app)
         self._cleanup.callback(server.close)
         self._cleanup.callback(self._app.end_streams)
-        atexit.register(self.close)
+        atexit.register(self._release)
         super().__init__(token=server.settings.token)
         host = "localhost" if settings.default_host in ALL_ADDRESSES else in_url(settings.default_host)
         scheme = "https" if server.is_reachable and host != "localhost" else "http"
@@ -158,18 +162,31 @@ class Yard(Verbs):
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self.close()
         if kind is None:
+            self.close()
             self._check_conditions()
+        else:
+            self._release()
 
     def close(self) -> None:
-        """Undo all faults, and stop a cluster that runs in this program. Further calls have no effect."""
+        """Undo all faults, and stop a cluster that runs in this program. Further calls have no effect.
+
+        In virtual time, changes settle first, and conditions are checked until then. That can raise ScenarioFailed.
+        """
+        try:
+            if self._virtual is not None and not self._is_closed and os.getpid() == self._process:
+                self._virtual.end()
+        finally:
+            self._release()
+
+    def _release(self) -> None:
+        """Close without final checks, as after an error or at the end of the program."""
         if os.getpid() != self._process:
             return  # The replicas and the data belong to the process from which this one was forked.
         with self._lock:
             self._is_closed = True
             cleanup = self._cleanup.pop_all()
-        atexit.unregister(self.close)
+        atexit.unregister(self._release)
         cleanup.close()
 
     @property
@@ -199,6 +216,19 @@ class Yard(Verbs):
         if not may_repeat:
             return request()
         return self._connection.send_until(self._now_s() + ELECTION_S, request, (NoLeader,))
+
+    def _begin_change(self, verb: str, within: Within) -> Change:
+        change = super()._begin_change(verb, within)
+        if self._virtual is None:
+            return change
+        from .stages import TrackedChange
+
+        self._check_is_open()
+        return TrackedChange(self._connection, verb, change.within_s, self._virtual)
+
+    def _leave_open(self, verb: str, read_progress: Callable[[Simulation], str | None] | None = None) -> None:
+        if self._virtual is not None:
+            self._virtual.leave_open(verb, read_progress)
 
     def _sent(self, request: HttpRequest, timeout_s: float | None) -> HTTPResponse:
         self._check_is_open()
@@ -275,7 +305,7 @@ class Yard(Verbs):
         api = Api(f"{self.url}/clusters/{self.cluster}", self.token)
         api.last_seq()  # Raises here if the server refuses, and not inside an actor.
         self._process = os.getpid()
-        atexit.register(self.close)
+        atexit.register(self._release)
         after_system = self._cleanup.enter_context(ExitStack())
         system = self._cleanup.enter_context(Live())
         stage = LiveStage(system, self._seed, RemoteDoor(api))

@@ -37,7 +37,7 @@ def test_a_verb_that_waits_for_its_change_also_waits_for_a_leader(monkeypatch):
     monkeypatch.setattr(changes, "AGAIN_S", 0)
     client = DuringAnElection()
     client.restart_service("web", within="30s")
-    assert client.sent == ["GET"] * 3 + ["POST"] * 2
+    assert client.sent == ["GET"] * 3 + ["POST"] * 2 + ["GET"]
 
     client.sent.clear()
     with pytest.raises(NoLeader):

@@ -6,8 +6,9 @@ from typing import Any
 
 import msgspec
 import pytest
+from falcon.testing import simulate_put
 
-from raftyard import actors
+from raftyard import Yard, actors
 from raftyard.actors import ChangeService, DescribeService, InvalidRequest, LinkPolicy, RaftyardError, Virtual
 from raftyard.actors.requests import Request
 
@@ -44,3 +45,25 @@ def test_the_error_names_the_field() -> None:
         actors.start_orchestrator(system, actors.OrchestratorSettings(nodes=1))
         with pytest.raises(InvalidRequest, match="DescribeService.service must be str, not list"):
             system.ask(CLUSTER, DescribeService(service=["web"]))
+
+
+@pytest.mark.parametrize("method", ["PUT", "PATCH"])
+def test_sending_back_the_description_of_a_service_points_to_its_spec(method: str) -> None:
+    with Yard(1, clock="virtual") as yard:
+        yard.update({"web": {"replicas": 0}})
+        described = yard.service("web")
+        with pytest.raises(InvalidRequest) as refusal:
+            yard.ask(method, "services/web", described)
+        yard.ask(method, "services/web", described["spec"])
+
+    assert 'send only the object in "spec"' in refusal.value.hint
+
+
+@pytest.mark.parametrize("first_line", ["", "# The shop."])
+def test_a_file_whose_line_ends_curl_has_dropped_names_the_right_option(first_line: str) -> None:
+    with Yard(1, clock="virtual") as yard:
+        body = f"{first_line}services:  web:    image: nginx"
+        headers = {"Content-Type": "application/yaml"}
+        answer = simulate_put(yard.wsgi_app, "/clusters/0/stacks/shop", body=body, headers=headers, host="localhost")
+
+    assert answer.status_code == 422 and "--data-binary" in answer.text

@@ -22,6 +22,8 @@ MAX_CHARACTERS = 1 << 16
 """The limit for all texts together. Reading that many takes a tenth of a second, during which the cluster does nothing
 else."""
 MAX_FILES = 20
+_JOINED_LINES = re.compile(r"services:[ \t]+[^\s{\[]")
+"""A block of services that continues on the line of its key."""
 _REFERENCE = re.compile(r"\$\{?(\w+)", re.ASCII)
 _ELSEWHERE = ("extends", "env_file", "label_file")
 """Keys of services that name other files."""
@@ -119,6 +121,10 @@ class SentFiles:
                 mistakes = parsed[number].mistakes
             except InvalidYaml as error:
                 mistakes = list(error.mistakes)
+            is_readable = not mistakes and parsed[number].value is not None
+            if not is_readable and "\n" not in text and _JOINED_LINES.search(text):
+                hint = "curl -d removes them; send the file with --data-binary"
+                raise self._in_file(number, InvalidCall("$", "the file has no line ends", hint), 1)
             if mistakes:
                 raise self._in_file(number, InvalidCall("$", min(mistakes).message, ""), min(mistakes).line)
         return parsed

@@ -1,80 +1,99 @@
-"""Finds the checks that have only passed because the fault before them had no time to take effect."""
+"""Warns of checks that have only passed because the fault before them had no time to take effect.
+
+The verbs report here, so the warnings are the same for a file, a `Simulation`, the pytest fixture and a virtual `Yard`.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from itertools import dropwhile, takewhile
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import NamedTuple
 
-from ..format import FAULTS, Scenario, Step
 from ..quantities import ns_of, text_of
 
 _ON_ONE_MACHINE_NS, _BETWEEN_HOSTS_NS = ns_of("1s"), ns_of("10s")
 """How long a cluster may need to notice a fault, and to begin to replace replicas."""
-_FAULTS = (*FAULTS, "wipe")
+_SERIES_NS = ns_of("500ms")
+"""Faults that follow each other within this time, without a check between them, count as one."""
 
 
 class _Fault(NamedTuple):
-    step: Step
+    name: str
     t_ns: int
 
 
 class EarlyChecks:
-    """Follows the steps of one run. `holds` evaluates the condition of a step without letting time pass."""
+    """Follows the faults and checks of one run."""
 
-    def __init__(self, scenario: Scenario, holds: Callable[[Step], bool], *, has_hosts: bool) -> None:
-        self._scenario = scenario
-        self._holds = holds
-        election_ns = ns_of(scenario.cluster.raft.election_max)
+    def __init__(
+        self, now_ns: Callable[[], int], warn: Callable[[str], object], *, has_hosts: bool, election_ns: int
+    ) -> None:
+        self._now_ns = now_ns
+        self._warn = warn
         self._notice_ns = max(_BETWEEN_HOSTS_NS if has_hosts else _ON_ONE_MACHINE_NS, election_ns)
-        self._unnoticed: list[_Fault] = []
-        """The faults since the cluster was last seen to react."""
-        self._faults: list[_Fault] = []
-        self._held_before: set[int] = set()
-        self._nevers: list[tuple[Step, int]] = []
-        self._warnings: list[str] = []
+        self.is_enabled = True
+        self.step = ""
+        """The current step of a file, which then names faults and checks in warnings."""
+        self._last_fault: _Fault | None = None
+        self._is_noticed = False
+        """Whether a check has waited for something since the last fault."""
+        self._is_checked = False
+        """Whether there was any check since the last fault."""
+        self._lasting: dict[int, str] = {}
+        """The names of the `never` and `always` conditions that are being watched."""
 
-    def begin_step(self, step: Step) -> None:
-        """Before a series of faults, note which of the checks that follow it hold already."""
-        steps, at = self._scenario.steps, self._scenario.steps.index(step)
-        if step.verb in _FAULTS and (at == 0 or steps[at - 1].verb not in _FAULTS):
-            self._held_before = {check.number for check in _list_next_checks(steps[at:]) if self._holds(check)}
+    @contextmanager
+    def ignoring_faults(self) -> Iterator[None]:
+        """Leave out the faults in this block, because no check was written for them."""
+        was_enabled, self.is_enabled = self.is_enabled, False
+        try:
+            yield
+        finally:
+            self.is_enabled = was_enabled
 
-    def end_step(self, step: Step, began_ns: int, now_ns: int, *, has_waited: bool) -> None:
-        """`has_waited`: the step was a check, which was false at first."""
-        if step.verb in _FAULTS and step.within is None:
-            self._faults.append(_Fault(step, began_ns))
-            self._unnoticed.append(self._faults[-1])
-        elif step.verb == "never":
-            self._nevers.append((step, now_ns))
-        elif has_waited:
-            self._unnoticed = []
-        elif step.number in self._held_before and self._unnoticed and self._is_early(self._unnoticed[-1], now_ns):
-            when = _describe_time(self._unnoticed[-1], now_ns)
+    def begins_series(self) -> bool:
+        """Check whether the next fault is the first of a series. Checks are compared with the state before that one."""
+        if not self.is_enabled:
+            return False
+        fault = self._last_fault
+        return fault is None or self._is_checked or self._now_ns() - fault.t_ns >= _SERIES_NS
+
+    def note_fault(self, name: str) -> None:
+        if self.is_enabled:
+            self._last_fault = _Fault(self.step or name, self._now_ns())
+            self._is_noticed = self._is_checked = False
+
+    def note_check(self, name: str, held_before: Callable[[], bool], *, has_waited: bool) -> None:
+        """Warn of an `expect` or `eventually` that has just passed, if it did so before the fault as well."""
+        self._is_checked = True
+        self._is_noticed |= has_waited
+        when = self._describe_recent_fault()
+        if when and not self._is_noticed and held_before():
             advice = f"first wait for its effect, or for {self._notice_ns / 1e9:g}s"
-            self._warnings.append(f"{step} held before the fault, and passed {when}; {advice}")
+            self._warn(f"{self.step or name} held before the fault, and passed {when}; {advice}")
 
-    def list_warnings(self, end_ns: int) -> Iterator[str]:
-        """Yield all warnings of a run whose faults and conditions have ended at this time."""
-        yield from self._warnings
-        spans = [(f"always: {condition}", end_ns) for condition in self._scenario.conditions]
-        spans += [(str(step), t_ns + ns_of(step.for_) if step.for_ else end_ns) for step, t_ns in self._nevers]
-        for name, until_ns in spans:
-            faults = [fault for fault in self._faults if fault.t_ns < until_ns or fault.t_ns == until_ns == end_ns]
-            if faults and self._is_early(faults[-1], until_ns):
-                advice = f"let it last at least {self._notice_ns / 1e9:g}s after the fault, with `for` or a `wait`"
-                yield f"{name} ended {_describe_time(faults[-1], until_ns)}; {advice}"
+    @property
+    def has_lasting_checks(self) -> bool:
+        return bool(self._lasting)
 
-    def _is_early(self, fault: _Fault, now_ns: int) -> bool:
-        return now_ns - fault.t_ns < self._notice_ns
+    def begin_lasting(self, number: int, name: str) -> None:
+        self._lasting[number] = self.step or name
 
+    def end_lasting(self, number: int) -> None:
+        """Warn of a `never` or `always` that ends too soon after a fault. Further calls have no effect."""
+        name = self._lasting.pop(number, None)
+        if name is not None and (when := self._describe_recent_fault()):
+            advice = f"let it last at least {self._notice_ns / 1e9:g}s after the fault, with `for` or a `wait`"
+            self._warn(f"{name} ended {when}; {advice}")
 
-def _list_next_checks(steps: Sequence[Step]) -> list[Step]:
-    """List the checks between the faults with which these steps begin, and the next fault."""
-    rest = dropwhile(lambda step: step.verb in _FAULTS, steps)
-    until_next = takewhile(lambda step: step.verb not in _FAULTS, rest)
-    return [step for step in until_next if step.verb in ("expect", "eventually")]
+    def end_all_lasting(self) -> None:
+        """Judge the remaining conditions when the faults of the run end."""
+        for number in tuple(self._lasting):
+            self.end_lasting(number)
 
-
-def _describe_time(fault: _Fault, now_ns: int) -> str:
-    return f"{text_of(now_ns - fault.t_ns)} after {fault.step}, which may have had no effect yet"
+    def _describe_recent_fault(self) -> str | None:
+        """Say how long ago the last fault began, unless the cluster has had time to notice it."""
+        fault = self._last_fault
+        if fault is None or (passed_ns := self._now_ns() - fault.t_ns) >= self._notice_ns:
+            return None
+        return f"{text_of(passed_ns)} after {fault.name}, which may have had no effect yet"

@@ -24,6 +24,7 @@ class _Run(Protocol):
     cluster: str
     is_live: bool
     warn: Callable[[str], object]
+    notes: list[str]
 
     @property
     def now(self) -> float: ...
@@ -44,6 +45,10 @@ class OpenChange:
     running_before: dict[str, int]
     read_progress: Callable[[], str | None]
     """Says what the change waits for, or None if it has succeeded or failed. Raises the errors of requests."""
+    read_failure: Callable[[], str | None]
+    """Says why the change has failed, once `read_progress` has seen that."""
+    is_examined: bool = False
+    """Whether a later step has looked at the services or rolled back, so that a failure may be intended."""
 
 
 def count_running(view: View) -> dict[str, int]:
@@ -57,7 +62,7 @@ def describe_starting(services: Iterable[ServiceView]) -> str | None:
 
 
 class OpenChanges:
-    """Those of one run, in all its clusters."""
+    """The open changes of one run, in all its clusters."""
 
     def __init__(self, stage: _Run) -> None:
         self._stage = stage
@@ -76,6 +81,11 @@ class OpenChanges:
         """A step has waited for an effect, so the following checks are no longer early by accident."""
         self._unseen = None
 
+    def note_examined(self) -> None:
+        """A step has looked at the result of the changes so far."""
+        for change in self._changes:
+            change.is_examined = True
+
     def find_not_begun(self, *, counts_replicas: bool, is_awaited: bool) -> OpenChange | None:
         """Return the change whose effects a check cannot have seen yet. One that `counts_replicas` has seen them once
         these numbers differ. One that `is_awaited` is meant to outlast an update."""
@@ -89,7 +99,7 @@ class OpenChanges:
         return change if is_early or (is_awaited and has_update(view)) else None
 
     def let_settle(self) -> None:
-        """Let time pass until all changes have succeeded or failed, and warn of those that take too long."""
+        """Let time pass until all changes have succeeded or failed, and report the failed and the late ones."""
         stage = self._stage
         limit_s = MAX_LIVE_SETTLE_S if stage.is_live else MAX_SETTLE_S
         end_s = stage.now + limit_s
@@ -100,7 +110,18 @@ class OpenChanges:
                 late = f"{change.verb} has not settled {limit_s:g} s after the last step"
                 stage.warn(f"{late}, so its effects may not have been checked: {progress}")
                 break
+            self._report_failure(change)
         self.forget()
+
+    def _report_failure(self, change: OpenChange) -> None:
+        reason = change.read_failure()
+        if reason is None:
+            return
+        failure = f"the {change.verb} at {change.made_s:.3f} s has failed: {reason.rstrip('.')}"
+        if change.is_examined:
+            self._stage.notes.append(failure)
+        else:
+            self._stage.warn(f"{failure}; add `within` to fail because of that, or check its result with a condition")
 
     def _follow_change(self, change: OpenChange, timeout_s: float) -> str | None:
         stage, progress = self._stage, None

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
-from ...errors import RaftyardError, RolloutFailed, TimedOut, Unavailable
+from ...errors import RaftyardError, RolloutFailed, RolloutStuck, TimedOut, Unavailable
 from ...rollouts.changes import Change, Repeats
 from ...system import ActorError
 from ..checkers.open_changes import BEGIN_S, OpenChange, count_running, describe_starting
@@ -16,6 +16,33 @@ from ..stage import Stage, StepFailed, failing_step
 
 READ_S = 2.0
 """How long a question about the progress may take."""
+_CAUSED_BY_LATER_STEPS = frozenset({"overtaken", "removed", "paused"})
+_EXAMINING_VERBS = ("rollback", "rollback_stack", "wait")
+
+
+# A program that is written for a Client or a Yard catches their exceptions, and can still be tested with a Simulation.
+class _StepRolloutFailed(RolloutFailed, StepFailed):
+    pass
+
+
+class _StepRolloutStuck(RolloutStuck, StepFailed):
+    pass
+
+
+class _StepTimedOut(TimedOut, StepFailed):
+    pass
+
+
+def late_step(error: TimedOut) -> StepFailed:
+    """Return the failure of a step whose change is still in progress."""
+    return _StepTimedOut(str(error), hint=error.hint)
+
+
+def _failed_step(verb: str, error: RolloutFailed) -> StepFailed:
+    kind = _StepRolloutStuck if isinstance(error, RolloutStuck) else _StepRolloutFailed
+    failure = kind(f"{verb}: {error}", hint=error.hint, command=error.command)
+    failure.causes = error.causes
+    return failure
 
 
 class StepChange(Change):
@@ -26,6 +53,9 @@ class StepChange(Change):
         super().__init__(stage._connection, verb, None if within is None else ns_of(within) / 1e9)
         self._stage = stage
         self._running_before = count_running(stage.view) if within is None else {}
+        self._failure: str | None = None
+        if verb in _EXAMINING_VERBS:
+            stage._open_changes.note_examined()
 
     def ask(self, message: object, subject: str, repeats: Repeats) -> Any:
         """Send a request about a service, a stack, a volume or a node, and return its answer. Raises StepFailed."""
@@ -51,17 +81,33 @@ class StepChange(Change):
                     return verdict
             return {"state": "succeeded", "is_final": True}
 
-        def read_progress() -> str | None:
-            verdict = read_verdict(None)
-            return None if verdict["is_final"] else str(verdict["message"])
-
-        with self.waiting(read_progress):
+        with self.waiting(partial(self.read_verdict_progress, read_verdict)):
             self.await_verdict(read_verdict, error_of)
+
+    def read_verdict_progress(self, read_verdict: Callable[[float | None], Any]) -> str | None:
+        """Say what the change waits for, and remember why it has failed. See `OpenChange.read_progress`."""
+        verdict = read_verdict(None)
+        if not verdict["is_final"]:
+            return str(verdict["message"])
+        causes = {service["cause"] for service in verdict.get("services", ()) if "cause" in service}
+        if verdict["state"] == "failed" and not causes <= _CAUSED_BY_LATER_STEPS:
+            self._failure = verdict["message"]
+        return None
+
+    def track(self, read_progress: Callable[[], str | None]) -> None:
+        """Leave the change open or, with `within`, note that its verb waits for it."""
+        if self.within_s is None:
+            self.leave_open(read_progress)
+        else:
+            self._stage._open_changes.note_wait()
 
     def leave_open(self, read_progress: Callable[[], str | None]) -> None:
         """Let the end of the run wait for this change. See `OpenChange.read_progress`."""
         stage = self._stage
-        stage._open_changes.add(OpenChange(self.verb, stage.cluster, stage.now, self._running_before, read_progress))
+        change = OpenChange(
+            self.verb, stage.cluster, stage.now, self._running_before, read_progress, lambda: self._failure
+        )
+        stage._open_changes.add(change)
 
     def leave_replicas_open(self) -> None:
         """Let the end of the run wait for a change without a verdict, which may move replicas."""
@@ -75,15 +121,12 @@ class StepChange(Change):
     @contextmanager
     def waiting(self, read_progress: Callable[[], str | None]) -> Iterator[None]:
         """Turn the errors of a wait into StepFailed. Without `within`, leave the change open."""
-        if self.within_s is None:
-            self.leave_open(read_progress)
-        else:
-            self._stage._open_changes.note_wait()
+        self.track(read_progress)
         try:
             yield
         except RolloutFailed as error:
-            raise StepFailed(f"{self.verb}: {error}") from error
+            raise _failed_step(self.verb, error) from error
         except TimedOut as error:
-            raise StepFailed(str(error)) from None
+            raise late_step(error) from None
         except RaftyardError as error:
-            raise StepFailed(str(self.timeout_error(str(error)))) from None
+            raise late_step(self.timeout_error(str(error))) from None

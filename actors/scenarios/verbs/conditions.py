@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection
+from functools import partial
 from inspect import iscode
 from pathlib import Path
 from typing import Any, get_args
@@ -19,6 +20,7 @@ from ..quantities import ns_of
 from ..stage import CLUSTER, Fault, Stage, StepFailed, find_caller
 from ..views import ServiceView, View
 from ..watch import NOTHING_CHECKED
+from .view_before_fault import ViewBeforeFault
 
 Test = Expression | Expectation | Callable[[Any], Any]
 Wanted = str | Test
@@ -100,8 +102,18 @@ class _Check:
         names = self.test.uses if isinstance(self.test, Expression) else self.fields
         return self.counts_replicas or self.judges_effects or not {"service", "services", "happened"}.isdisjoint(names)
 
-    def summarize(self, view: View) -> str:
-        return summary(view, self.fields)
+    def summarize(self, view: Any) -> str:
+        """Describe the cluster in an OperatorView, with the values that the condition has read."""
+        parts = [summary(view, self.fields)]
+        for function, name in tuple(self.subjects):
+            if function == "lost" and view.has_hosts:
+                parts.append(f"lost({repr(name) if name else ''}) is {view.lost(name):g}")
+        if isinstance(self.test, Expression):
+            kinds = dict.fromkeys(re.findall(r"""happened\(['"]([\w-]+)""", self.test.text))
+            parts += [f"happened({kind!r}) is {view.happened(kind)}" for kind in kinds]
+            if "status" in self.test.uses:
+                parts.append(f"status: {view.status.headline}")
+        return "; ".join(parts)
 
 
 class ConditionVerbs(Stage):
@@ -113,8 +125,8 @@ class ConditionVerbs(Stage):
         self._status_readers: dict[str, StatusReader] = {}
         self.sometimes_held: dict[str, bool] = {}
         """Whether each `sometimes` has held so far, by a name that is the same for all seeds."""
-        self._waits = 0
-        """How often an `eventually` was found to be false."""
+        self._views_before_fault: dict[str, ViewBeforeFault] = {}
+        """By cluster."""
 
     def expect(self, /, wanted: Wanted | None = None, **expected: Any) -> None:
         """The condition must be true now: `expect("leader is not None")`, `expect(replicas={"web": 10})`. Raises
@@ -123,7 +135,7 @@ class ConditionVerbs(Stage):
         check = self._prepare(wanted, expected)
         if isinstance(check.test, Expectation) and (replicas := check.test.replicas):
             self.pass_until(self.now_ns + MAX_REPORT_NS, lambda: not _is_starting(replicas, self.view))
-        self._judge("expect", "", check, self._why_not(check))
+        self._judge("expect", "", check, self._why_not(check), has_waited=False)
 
     def eventually(self, /, wanted: Wanted | None = None, *, within: str | float = EVENTUALLY, **expected: Any) -> None:
         """Wait until the condition is true. Raises StepFailed if this does not happen in time."""
@@ -131,24 +143,27 @@ class ConditionVerbs(Stage):
         # Everything that a condition sees only changes through a step of a member or an event, except for the time.
         is_quick = not self.is_live and not _may_see_time(check.test)
 
+        has_waited = False
+
         def holds() -> bool:
+            nonlocal has_waited
             if is_quick and not self.watch.is_dirty:
                 return False
             self.watch.is_dirty = False
             is_true = self._is_true(check)
-            self._waits += not is_true
+            has_waited |= not is_true
             return is_true
 
-        self.watch.is_dirty, waits = True, self._waits
+        self.watch.is_dirty = True
         why = None if self.pass_until(self.now_ns + within_ns, holds) else self._why_not(check)
-        if self._waits > waits and check.is_about_services:
+        if has_waited and check.is_about_services:
             # An update passes through the numbers with which it has begun.
             is_by_chance = isinstance(check.test, Expectation) and has_update(self.view)
             if not is_by_chance:
                 self._open_changes.note_wait()
-        self._judge("eventually", f"not true within {within_ns / 1e9:g} s: ", check, why)
+        self._judge("eventually", f"not true within {within_ns / 1e9:g} s: ", check, why, has_waited=has_waited)
 
-    def _judge(self, verb: str, prefix: str, check: _Check, why: str | None) -> None:
+    def _judge(self, verb: str, prefix: str, check: _Check, why: str | None, *, has_waited: bool) -> None:
         """Fail now if there is a reason. A condition about something that does not exist yet only fails if it never
         will, because it may mean just that."""
         unknown = self._find_unknown_subject(check)
@@ -157,6 +172,11 @@ class ConditionVerbs(Stage):
             raise StepFailed(f"{verb}: {prefix}{reasons}", _seen(check.test, self.view))
         if unknown is not None:
             self._demand(f"{verb}: {check}", lambda: None, lambda: self._why_vacuous(check))
+        if check.is_about_services:
+            self._open_changes.note_examined()
+        self._early_checks.note_check(
+            f"{verb}: {check}", partial(self._held_before_fault, check), has_waited=has_waited
+        )
         self._warn_if_not_begun(verb, check)
         self._warn_if_empty(verb, check)
 
@@ -191,7 +211,7 @@ class ConditionVerbs(Stage):
                 unclear = str(error)
                 return None
             was_told = True
-            return "the condition became true" if holds else None
+            return f"the condition became true; {self._describe_state(check)}" if holds else None
 
         def why_vacuous() -> str | None:
             self._warn_if_not_begun("never", check)
@@ -200,7 +220,7 @@ class ConditionVerbs(Stage):
                 return self._why_vacuous(check)
             return f"{unclear}, not even once, so {NOTHING_CHECKED}"
 
-        held = self._demand(f"never: {check}", why, why_vacuous)
+        held = self._demand_lasting(f"never: {check}", why, why_vacuous)
         if for_ is not None:
             self.later(ns_of(for_), held.undo)
         return held
@@ -214,7 +234,7 @@ class ConditionVerbs(Stage):
             self._warn_if_empty("always", check)
             return self._why_vacuous(check)
 
-        return self._demand(f"always: {check}", lambda: self._why_not(check), why_vacuous)
+        return self._demand_lasting(f"always: {check}", lambda: self._why_not(check), why_vacuous)
 
     def sometimes(
         self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any
@@ -263,6 +283,17 @@ class ConditionVerbs(Stage):
             self.later(for_ns, watched.undo)
         return Sometimes(watched.undo, name, lambda: has_held)
 
+    def _demand_lasting(self, name: str, why: Callable[[], str | None], why_vacuous: Callable[[], str | None]) -> Fault:
+        """Watch a `never` or `always`, which has to outlast the faults that it is about."""
+        watched, number = self._demand(name, why, why_vacuous), self.new_number()
+        self._early_checks.begin_lasting(number, name)
+
+        def release() -> None:
+            watched.undo()
+            self._early_checks.end_lasting(number)
+
+        return Fault(release)
+
     def _demand(self, name: str, why: Callable[[], str | None], why_vacuous: Callable[[], str | None]) -> Fault:
         """The name includes the text, because each condition is a separate property."""
         number = self.watch.demand(name, self._here(why), why_vacuous=self._here(why_vacuous))
@@ -308,11 +339,23 @@ class ConditionVerbs(Stage):
         except LookupError as error:
             return str(error)
 
-    def _held_without_fault(self, test: Test) -> bool:
-        """Evaluate a condition before a fault. Asking for the status would change the run, so unless it is being read,
-        it counts as good."""
-        reader = self._status_readers.get(self.cluster)
-        view: Any = OperatorView(self, lambda: Status("ok", "") if reader is None else reader.status, {})
+    def prepare_fault(self) -> None:
+        """Copy what conditions see now. Asking for the status would change the run, so unless it is being read, it
+        counts as good."""
+        if not self._early_checks.begins_series():
+            return
+        self._views_before_fault = {}
+        for cluster in self.watch.clusters:
+            reader = self._status_readers.get(cluster)
+            status = Status("ok", "") if reader is None else reader.status
+            with self.acting_in(cluster):
+                self._views_before_fault[cluster] = ViewBeforeFault(self, status)
+
+    def _held_before_fault(self, check: _Check) -> bool:
+        test = check.test
+        view: Any = self._views_before_fault.get(self.cluster)
+        if view is None:
+            return False
         try:
             return _unmet(test, view, lambda _: "") is None if isinstance(test, Expectation) else bool(test(view))
         except _EVALUATION_ERRORS:
@@ -344,8 +387,10 @@ class ConditionVerbs(Stage):
             raise _CannotBeTold(f"{check} cannot be evaluated: {error}") from None
         if holds:
             return None
-        is_about_status = isinstance(check.test, Expression) and "status" in check.test.uses
-        return f"{check} is false; {summarize(view)}" + (f"; status: {view.status.headline}" if is_about_status else "")
+        return f"{check} is false; {summarize(view)}"
+
+    def _describe_state(self, check: _Check) -> str:
+        return check.summarize(OperatorView(self, self._read_status, {}))
 
 
 def _condition(wanted: Wanted | None, expected: dict[str, Any]) -> Test:

@@ -109,6 +109,7 @@ class DrillVerbs(HostVerbs):
                 self.ask(StartOutage(host=node, for_s=for_ns / NS_PER_S), f"{verb} {node}")
                 self.outages_ns[node] = self.now_ns + for_ns
 
+        self.prepare_fault()
         return self.fault(verb, nodes, lambda: None, for_, begin)
 
     def list_outages(self) -> list[str]:

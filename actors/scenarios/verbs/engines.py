@@ -54,6 +54,7 @@ class EngineVerbs(Stage):
             changed["is_away"] = away
         if not changed and not restart and not lose_containers and not out_of_memory:
             raise ValueError(f"engine: nothing happens; add one of {', '.join(EngineFault.__struct_fields__)}")
+        self.prepare_fault()
         undo = self._worsen_engines(engines, changed)
         for engine in engines:
             if restart or lose_containers:

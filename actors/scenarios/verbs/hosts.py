@@ -66,6 +66,7 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
             raise ValueError(f"break: {mistake}")
         nodes = self.nodes_of(of)
         broken = [self._host_of(node) for node in nodes]
+        self.prepare_fault()
         match part, fault:
             case "server", _:
                 stop = hosts.freeze_server if fault == "frozen" else hosts.end_server

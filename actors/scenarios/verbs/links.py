@@ -118,6 +118,7 @@ class LinkVerbs(Stage):
             self._end_layers(list(left))
             left.clear()
 
+        self.prepare_fault()
         return self.fault(verb, [links] if isinstance(links, str) else list(links), undo, for_, begin)
 
     def _note_policies(self, pairs: list[Pair]) -> None:
@@ -167,6 +168,7 @@ class LinkVerbs(Stage):
             self._let_go(list(left))
             left.clear()
 
+        self.prepare_fault()
         return self.fault(verb, [f"{a}->{b}" for a, b in pairs] if of is None else of, undo, for_, begin)
 
     def _note_cuts(self, pairs: list[Pair]) -> None:

@@ -64,6 +64,7 @@ class MemberVerbs(Stage):
 
     def _take_down(self, verb: str, nodes: list[str], end: Callable[[str], None], for_: str | float | None) -> Fault:
         """End these nodes. Each starts again when the last such fault is over."""
+        self.prepare_fault()
         number = self.new_number()
         for node in nodes:
             self._affected.down.setdefault(node, {})[number] = None
@@ -97,6 +98,7 @@ class MemberVerbs(Stage):
     def pause(self, target: Target, *, for_: str | float | None = None) -> Fault:
         """Nodes handle nothing, and messages wait, as if their process were stopped."""
         nodes, number = self.nodes_of(target), self.new_number()
+        self.prepare_fault()
         for node in nodes:
             self._affected.paused.setdefault(node, {})[number] = None
             self.emit("node-paused", name=node)
@@ -147,13 +149,18 @@ class MemberVerbs(Stage):
         self._affected.returning.pop(node, None)
         self._was_for.pop(node, None)
 
-    def wipe(self, target: Target, *, within: str | float = "10s") -> None:
+    def wipe(self, target: Target, *, within: str | float | None = None) -> None:
         """Replace nodes with empty ones of the same name, as if a machine and its disk were lost. A voter without its
         data could vote twice, so it is removed from the membership first."""
-        for node in self.nodes_of(target):
+        nodes = self.nodes_of(target)
+        limit = "10s" if within is None else within
+        self.prepare_fault()
+        if within is None:
+            self._early_checks.note_fault(f"wipe {', '.join(nodes)}")
+        for node in nodes:
             self._kill(node)
-            self.remove(node, within=within)
-            self.add(node, within=within)
+            self.remove(node, within=limit)
+            self.add(node, within=limit)
 
     def drain(
         self,
@@ -180,7 +187,10 @@ class MemberVerbs(Stage):
                 self._hold_drained(node, number)
                 change.ask(UpdateNodeRequest(node=node, body=body), node, IDEMPOTENT)
 
-        fault = self.fault("drain", nodes, lambda: self._end_drain(nodes, number), for_, begin)
+        is_awaited = within is not None
+        if not is_awaited:
+            self.prepare_fault()
+        fault = self.fault("drain", nodes, lambda: self._end_drain(nodes, number), for_, begin, is_awaited=is_awaited)
         change.follow_verdicts(lambda _: [DescribeDrains(nodes=tuple(nodes))], drain_error)
         return fault
 
@@ -197,6 +207,7 @@ class MemberVerbs(Stage):
                     request = UpdateNodeRequest(node=node, body={"availability": "drain"})
                     self.system.send(cluster_actor(self.cluster), request)
 
+        self.prepare_fault()
         return self.fault("drain", nodes, lambda: self._end_drain(nodes, number), for_, begin)
 
     def _can_be_drained(self, node: str) -> bool:
@@ -331,14 +342,16 @@ class MemberVerbs(Stage):
             changed["is_full"] = full
         if failing is not None:
             changed["failing_sync"] = share_of(failing)
+        self.prepare_fault()
         for node in nodes:
             if changed:
                 self._affected.disks.setdefault(node, {})[number] = changed
                 self._set_disk(node)
             if flip_bit:
                 self._flip_bit(node)
-        for node in nodes if lose_power else ():
-            self._lose_power(node)
+        if lose_power:
+            for node in nodes:
+                self._lose_power(node)
 
         def undo() -> None:
             for node in nodes:
@@ -405,6 +418,7 @@ class MemberVerbs(Stage):
             raise ValueError(f"clock: a clock never goes back or stands still; write a rate above 0, not {rate!r}")
         nodes, number = self.nodes_of(of), self.new_number()
         leap_ns = 0 if leap is None else ns_of(leap)
+        self.prepare_fault()
         for node in nodes:
             self._affected.clocks.setdefault(node, {})[number] = rate
             self._set_clock(node, leap_ns)

@@ -44,7 +44,7 @@ from ...requests import (
     StopService,
     SubmitServiceCall,
 )
-from ...responses import ReleaseView
+from ...responses import ReleaseView, ServiceDetail
 from ...rollouts.changes import IDEMPOTENT, ONCE
 from ...rollouts.waiting import rollout_error, versions_in
 from ...system import ActorError, Promise
@@ -56,7 +56,7 @@ from ..projects import LoadedProject, load_project
 from ..quantities import ns_of
 from ..stage import Stage, StepFailed, failing_step
 from ..views import ServiceView
-from .changes import StepChange
+from .changes import StepChange, late_step
 from .conditions import summary
 
 WRITE_S = 5.0
@@ -85,7 +85,7 @@ class _ServiceChange(StepChange):
 
         self.follow_verdicts(lambda max_s: [DescribeRollout(services=services, max_monitor_s=max_s)], rollout_error)
         if self.within_s is not None and not stage.pass_until(end_ns, is_visible):
-            raise StepFailed(str(self.timeout_error("")))
+            raise late_step(self.timeout_error(""))
 
     def timeout_error(self, progress: str) -> TimedOut:
         """The state of the whole cluster says more than the progress."""
@@ -94,6 +94,11 @@ class _ServiceChange(StepChange):
 
 class ServiceVerbs(Stage):
     """Calls, reads and writes. In the history, a key is a service, and its value the requested number of replicas."""
+
+    def service(self, name: str) -> ServiceDetail:
+        """Describe a service as a `Client` does, and why its replicas wait. Raises StepFailed if it does not exist."""
+        detail: ServiceDetail = self.ask(DescribeService(service=name), f"service {name}")
+        return detail
 
     def submit(self, body: dict[str, Any], *, within: str | float | None = None) -> str:
         """Submit a service call, and return its ID. With `within`, wait until it is executed, or raise StepFailed."""
@@ -187,7 +192,10 @@ class ServiceVerbs(Stage):
         names, change = _listed(services), StepChange(self, "run_now", None)
         for name in names:
             change.ask(RunService(service=name), name, ONCE)
-        change.leave_open(lambda: next((f"{n} still runs" for n in names if _is_cron_run(self.view.service(n))), None))
+        change.leave_open(partial(self._read_run_progress, names))
+
+    def _read_run_progress(self, names: list[str]) -> str | None:
+        return next((f"{name} still runs" for name in names if _is_cron_run(self.view.service(name))), None)
 
     def delete(self, services: str | list[str], *, within: str | float | None = None) -> None:
         """Stop and remove services. With `within`, wait until their replicas have ended, or raise StepFailed."""

@@ -251,7 +251,7 @@ WEB = "- {update: {web: {image: a, replicas: 2, simulate: {start_s: 1}, update: 
 def test_a_run_lasts_until_its_last_change_has_had_its_effect(change: str) -> None:
     outcome = played(f"{WEB}- never: service('web').running < 2\n- {change}", "cluster: {nodes: 1}")
 
-    assert read_failure(outcome) == "the condition became true"
+    assert read_failure(outcome).startswith("the condition became true; now: node_0 leader")
 
 
 @pytest.mark.slow
@@ -281,6 +281,7 @@ def test_a_loop_over_no_services_is_named() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [{"nodes": 1}, {"hosts": 1}, {"nodes": 1, "clock": "live"}], ids=str)
+@pytest.mark.filterwarnings("ignore:.*may have had no effect yet")
 def test_a_cluster_without_a_live_node_still_has_its_services(options: dict) -> None:
     with Simulation(**options, always=()) as sim:
         sim.update({"web": {"image": "a", "replicas": 2}}, within="10s")

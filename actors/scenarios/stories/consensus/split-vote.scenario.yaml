@@ -15,6 +15,7 @@ steps:
   - crash: all
     for: 500ms
     repeat: {times: 5, every: 20s}
+  - wait: 1s
   - eventually: leader is not None
     within: 30s
   - wait: 5s
