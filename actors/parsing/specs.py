@@ -238,7 +238,7 @@ def _check_cluster(spec: ServiceSpec, name: str) -> None:
     if most > 1:
         path, hint = "$.placement.max_replicas_per_node", "omit it"
         raise InvalidCall(path, f"{most} nodes of a cluster on one node would be lost together", hint)
-    # A global one counts its nodes itself.
+    # A global service counts its nodes itself.
     replicas = max(1, spec.replicas) if spec.is_global else spec.replicas
     check_cluster(name, replicas, spec.cluster, spec.reservations.slots, "$", "$.reservations.slots")
 

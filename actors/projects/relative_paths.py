@@ -75,7 +75,7 @@ def replace_relative_paths(
         raise WrongFile(f"--send {source}: no service mounts this as a relative path (the relative paths are: {known})")
     if not paths:
         return Replaced()
-    mountable = [path.source for path in paths if path.source.startswith("/")]  # Paths of Windows are not.
+    mountable = [path.source for path in paths if path.source.startswith("/")]  # Not paths of Windows.
     mounts = ask_about_mounts(mountable, [path.volume for path in paths])
     if mounts is None:
         return Replaced()

@@ -123,7 +123,7 @@ class ClientDoor(GroupDoor):
         if status.leader == status.member:
             self._terms[status.member] = status.term
         leader = self._leader()
-        # Only the leader knows who has left, but any member may know the way to it.
+        # Only the leader knows who has left, but any member may know the leader's address.
         if leader == status.member:
             self._follow_members({status.member, *status.members})
         elif leader is None:

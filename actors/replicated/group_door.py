@@ -446,7 +446,7 @@ class GroupDoor(Actor):
                 self._own = self._new_line()
             self._enter_again(self._own, entry)
             return
-        # Whoever has not chosen a session does not know it, so an error about it would not help.
+        # A caller that has not chosen a session knows nothing of it, so an error about the session would not help.
         error = (OutcomeUnknown if is_ours else SessionExpired)(
             f"session {line.name}: {outcome.refused}; number {outcome.sequence} was not applied now, and it is unknown "
             "whether it was applied before"

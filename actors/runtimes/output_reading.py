@@ -249,7 +249,7 @@ class _Reading:
                 yield ()
             yield self._cut(list(last))
         else:
-            # So many lines may not fit into memory, so they are counted first.
+            # That many lines may not fit into memory, so they are counted first.
             surplus = -self._tail
             for block in map(self._match, read(None)):
                 surplus += len(block)

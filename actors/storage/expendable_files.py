@@ -24,6 +24,6 @@ def read_expendable(file: Path, kind: type[T], *, if_lost: str) -> T | None:
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         aside = file.with_name(f"{file.name}.damaged")
         _logger.error("%s is damaged (%s), and is now %s; %s", file, error, aside.name, if_lost)
-        with suppress(FileNotFoundError):  # Another thread has found the same.
+        with suppress(FileNotFoundError):  # Another thread has set it aside already.
             file.rename(aside)
         return None

@@ -53,7 +53,7 @@ def add_key(key_file: Path, tell: Tell = log_notice) -> None:
     fresh = key_file.with_name(f"{key_file.name}.{os.getpid()}")
     try:
         if key_file.exists():
-            file = key_file.resolve()  # A link stays one, because the keys may be on another drive on purpose.
+            file = key_file.resolve()  # A link is kept, because the keys may be on another drive on purpose.
             before = file.stat()
             # With sudo, the file keeps its owner, because the server has to read it.
             owner = None if user_id() in (None, before.st_uid) else (before.st_uid, before.st_gid)

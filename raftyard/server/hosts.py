@@ -145,7 +145,7 @@ def open_host(
         host = HostProcess(system, data, file, own, settings.public_host or "")
         host.table.first_port = settings.node_port or settings.port + 1
         if not is_member and isinstance(order, Join):
-            host.keep()  # Who is interrupted asks again by the same id.
+            host.keep()  # If the join is interrupted, the next attempt uses the same ID.
             host.join(order.address, order.token)
         host.begin()
         host.refuse_copy()

@@ -83,7 +83,7 @@ class Certbot:
             self._start(program, domain, now_s)
         for name, before in missing.items():
             failures = self._attempts.failures(name)
-            # That a renewal fails once does not matter, because there is enough time.
+            # A single failed renewal does not matter, because there is enough time to try again.
             has_failed = failures.reason and (not before or before in foreign or failures.count > 1)
             if has_failed and not (name in untrusted and self._is_retrying(name, now_s)):
                 is_held = name in self._attempts.requested and not self._attempts.allows(name, now_s)
@@ -114,8 +114,8 @@ class Certbot:
     def _start(self, program: str, domain: str, now_s: float) -> None:
         options = ["--http-01-port", str(self.port)]
         if now_s - self._since_s < _SPREAD_S:
-            # The authority may ask any host. Certbot usually needs a part of this time to start, and waits for a second
-            # unless all of it has passed.
+            # The authority may ask any host, so all hosts need time to begin forwarding proofs. Certbot's start usually
+            # takes a part of that time, and it waits another second if some is left.
             options += ["--pre-hook", f"sleep $(($(date +%s) < {int(self._since_s + _SPREAD_S)}))"]
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         self._is_requested = domain in self._attempts.requested

@@ -213,7 +213,7 @@ class HAProxy:
         file = _file_of(domain)
         steps = [(f"set ssl cert {file} <<\n{pem}", "Transaction"), (f"commit ssl cert {file}", "Success")]
         if is_new:
-            self._unload(file)  # It exists already if this program ended at this point.
+            self._unload(file)  # It is left over if an earlier run of this program ended here.
             self._ask(f"new ssl cert {file}")
             steps.append((f"add ssl crt-list {CERTIFICATES} <<\n{_line_of(domain)}\n", "Success"))
         for command, expected in steps:
@@ -308,7 +308,7 @@ class HAProxy:
         except TimeoutError as error:
             raise WebServerBroken(f"HAProxy did not start: {error}; {self._daemon.log} may say why") from None
         finally:
-            # While it exists, no keeper ends a process that has lost its socket and holds the ports.
+            # While this file exists, no keeper ends a process that has lost its socket and holds the ports.
             (self._folder / _NEXT).unlink(missing_ok=True)
 
     def _spawn(self, command: list[str]) -> subprocess.Popen[bytes]:

@@ -135,7 +135,7 @@ def _to_https(port: int) -> str:
     return f"http-request redirect location https://%[{_HOST}]{'' if port == 443 else f':{port}'}%[pathq] code 308"
 
 
-# Programs that follow CGI do not tell underscores from hyphens. A regular expression would take longer than these.
+# Programs that follow CGI treat underscores like hyphens. These rules are faster than one regular expression.
 _DROP_FORWARDED = "http-request del-header x-forwarded -m beg"
 _DROP_OTHERS = [f"http-request del-header {name}" for name in ("x_forwarded -m beg", "x_real_ip", "forwarded")]
 # HAProxy reads the certificates of domains from the list. Without one, a connection ends before it is encrypted.

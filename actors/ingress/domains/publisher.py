@@ -355,7 +355,7 @@ class DomainPublisher(Actor):
             self._poll_after(0)
         if has_changed or self.context.now() >= self._watch_at_s:
             self._watch_at_s = self.context.now() + _WATCH_S
-            with suppress(OSError):  # A domain would report it.
+            with suppress(OSError):  # The error is reported once a domain needs the ports.
                 self._find_owner(is_idle=True)
 
     def _check_ports(self, routes: tuple[Route, ...]) -> None:

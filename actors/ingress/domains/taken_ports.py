@@ -93,7 +93,7 @@ class TakenPorts:
         if claimant is not None:
             self._record_owner(f"{claimant.cluster} {claimant.stack}")
             return claimant
-        if taken is None or taken in proxy_ports or taken in self._replica_ports():  # Ours are about to close it.
+        if taken is None or taken in proxy_ports or taken in self._replica_ports():  # We are about to close ours.
             return self._recall_owner(now_s, sites)
         self._taken_since_s = now_s if taken_since_s is None else taken_since_s
         # If the ports were ours, the listener may be a web server that has lost its control socket, and is ending.

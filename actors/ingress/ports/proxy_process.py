@@ -200,7 +200,7 @@ class ProxyProcess:
             certificate = gate.certificate if self._encrypts() else ""
             reads_siv = siv_problem == ""
             self._gate = Gate(host=gate.host, port=number, key=gate.key, certificate=certificate, reads_siv=reads_siv)
-        # What follows are the same ports for containers, which may lack without harm.
+        # The remaining answers are about the same ports for containers. It does no harm if those are missing.
         opened = dict(zip(asked, answer["ports"][: len(asked)], strict=True))
         self._statuses = tuple(
             _status(port, opened[port_key(port)]) if port_key(port) in opened else self._refusal(port) for port in ports

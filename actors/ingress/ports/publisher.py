@@ -189,7 +189,7 @@ class PortPublisher(Actor):
         """Recall the notes that were left with the proxy. The Host then says which other hosts there are."""
         self._knows_at_ns = self.context.now_ns() + ns_from_s(_HEARD_S)
         self._report_fault = self._proxy.report_fault = FaultReporter(self.context, "proxy").report
-        # This is a part of its own, because a fault of the proxy counts against all its ports.
+        # The cipher is reported separately, because a fault of the proxy counts against all its ports.
         self._report_cipher_fault = FaultReporter(self.context, "cipher").report
         with suppress(ProxyAway):
             self._recall(self._proxy.recall())

@@ -188,7 +188,7 @@ def _restart(restart: object, policy: object, draft: Draft, notes: Notes) -> Non
         where = "deploy.restart_policy"
         fields = _long_restart(policy, f"{draft.path}.{where}", notes)
     if fields.get("max_attempts"):
-        # This number of restarts, however long the service has run in between.
+        # The limit counts all restarts, however long the service has run in between.
         fields = {"reset_s": None} | fields
     if "delay_s" in fields:
         # A delay that the user has specified does not increase.

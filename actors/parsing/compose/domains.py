@@ -58,7 +58,7 @@ def _is_job(draft: Draft) -> bool:
 
 def _labels(draft: Draft) -> dict[str, str]:
     both = [draft.get("container_labels"), draft.get("labels")]
-    # Those below `x-raftyard` have not been checked yet.
+    # The labels below `x-raftyard` have not been checked yet.
     texts = [item for labels in both if isinstance(labels, Mapping) for item in labels.items()]
     return {label: value for label, value in texts if isinstance(label, str) and isinstance(value, str)}
 

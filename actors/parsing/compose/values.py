@@ -102,7 +102,7 @@ def whole(value: object, path: str) -> int:
 def number(value: object, path: str) -> float:
     """Read a number. If it is written as text, it must not be negative."""
     if isinstance(value, int | float) and not isinstance(value, bool):
-        if not abs(value) <= _LARGEST:  # The same applies to anything that is not a number.
+        if not abs(value) <= _LARGEST:  # This also catches NaN.
             raise InvalidCall(path, f"{kind_of(value)} is out of range", "for example 0.5")
         return value
     if isinstance(value, str) and len(value) <= _LONGEST and re.fullmatch(r"(\d*\.)?\d+", value, re.ASCII):

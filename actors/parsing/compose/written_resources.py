@@ -65,7 +65,7 @@ class WrittenResources:
         definition: dict[str, Any] = {"content": HIDDEN if file.is_redacted else file.content}
         if file.is_base64:
             definition[OURS] = {"is_base64": True}
-        # A spec does not have the name, and other files may have the same.
+        # Specs do not store the name, so it is derived from the target. Several files may get the same one.
         declared, name = self.top.setdefault(kind, {}), posixpath.basename(file.target)
         while declared.setdefault(name, definition) != definition:
             name = f"{name}-{len(declared)}"

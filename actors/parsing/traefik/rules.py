@@ -66,7 +66,7 @@ def names_in(rule: str) -> tuple[str, ...]:
     return () if depth or len(rule) > _LONGEST or "*" in "".join(names) else tuple(names)
 
 
-# These take what they read from the end of `tokens`.
+# The following functions take what they read from the end of `tokens`.
 
 
 def _any_of(tokens: list[str], depth: int) -> list[Place]:

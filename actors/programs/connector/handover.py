@@ -45,9 +45,9 @@ def import_flows(file: str) -> bool:
     with suppress(OSError, ValueError):
         exported = read_json(file)
         if exported["flows"] and time.time() - exported["at_s"] < _MAX_AGE_S:
-            run("nft", "-f", "-", text=CHAINS)  # Without them, the kernel translates nothing.
+            run("nft", "-f", "-", text=CHAINS)  # Without these chains, the kernel translates nothing.
             for key, reply, state in exported["flows"]:
-                with suppress(OSError):  # One connection fails alone.
+                with suppress(OSError):  # One failed connection must not affect the others.
                     flows.restore(bytes.fromhex(key), bytes.fromhex(reply), state)
             return True
     return False

@@ -87,7 +87,7 @@ class Names:
         answer is not known yet."""
         asking = self._client(client)
         meant = [_linked(name.lower(), asking.links), name.lower()]
-        if name in asking.links:  # Not the service of another stack, even if the own one has no replicas.
+        if name in asking.links:  # Never another stack's service, even if ours has no replicas.
             meant = [asking.links[name].lower()]
         with self._changed:
             if not self._changed.wait_for(lambda: self._is_complete or self._found(meant, asking), _PATIENCE_S):

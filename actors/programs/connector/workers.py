@@ -28,7 +28,7 @@ class Workers:
 
     def _work(self) -> None:
         while True:
-            # A job fails alone, and silently, because the log is reserved for reports.
+            # A failed job must not end its thread. It is not logged, because the log is reserved for reports.
             with suppress(Exception):
                 self._jobs.get()()
             self._idle.release()

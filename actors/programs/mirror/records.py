@@ -66,7 +66,7 @@ def _extended(at: int | str) -> list[tuple[bytes, bytes]]:
             if name not in _OF_THIS_MACHINE
         ]
     except OSError as error:
-        if error.errno == ENODATA:  # One has just been removed.
+        if error.errno == ENODATA:  # An attribute has just been removed.
             return _extended(at)
         if error.errno != ENOTSUP:
             raise

@@ -175,7 +175,7 @@ class _Session:
         except BlockingIOError:
             pass  # The replica is too slow. Datagrams may be lost.
         except OSError as error:
-            # The largest possible datagrams do not fit in those to another host.
+            # The largest possible datagrams are too large to be wrapped for another host.
             if error.errno != errno.EMSGSIZE:
                 self._refused(error)
 

@@ -44,7 +44,7 @@ class SpareTunnels:
         """Mark a tunnel as free, now that both sides have finished with its previous client."""
         spare.tunnel.has_sent_end = spare.tunnel.has_heard_end = False
         spare.is_free = True
-        # The host that has opened it closes it first, so that it does not send a client into a closed one.
+        # The host that opened a tunnel closes it first, so that it never sends a client into a closed tunnel.
         spare.until = self.loop.now + (IDLE_S if spare.asked is None else 2 * IDLE_S)
         if spare.asked is None:
             self._free.setdefault(spare.to, {})[spare] = None

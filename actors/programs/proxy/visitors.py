@@ -31,7 +31,7 @@ def introduce(buffer: bytearray, size: int, header: bytes) -> int:
         return size
     end = buffer.find(END_OF_HEADERS, line.end() - 2, size)
     is_known = _KNOWN.search(buffer, line.end() - 2, size if end < 0 else end) is not None
-    # On loopback, that is the web server for domains.
+    # A client on loopback is the web server for domains.
     if is_known and (end < 0 or header.partition(b": ")[2].startswith(_LOOPBACK)):
         return size
     # If the rest has not arrived yet, the header comes first.

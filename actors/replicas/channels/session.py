@@ -56,7 +56,7 @@ class ChannelSession(Actor):
 
     def on_start(self) -> None:
         name, system = self.context.name, self.context.system
-        # The replica's end has a thread of its own, which only systems accept messages from.
+        # The replica's end has a thread of its own, so it has to send through the system, not through the context.
         self._buffers = ChannelBuffers(lambda: system.send(name, _News()))
         self._heard_ns = self.context.now_ns()
         try:

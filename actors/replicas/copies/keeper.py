@@ -155,7 +155,7 @@ class PoolKeeper(Actor):
         try:
             if self._sender is not None:
                 self._sender.begin_round(order, self._contents)
-        finally:  # A pool that is too full for snapshots can still be left.
+        finally:  # A pool that is too full for snapshots can still release its volumes.
             if not self._status.is_done:
                 self._finish_order(order)
 

@@ -102,7 +102,7 @@ class EngineImages:
             if self.keeper.is_pinned(replica):
                 self.keeper.has(replica)
         for spare in self._table.spares():
-            # One at a time, and only while nothing else needs the line.
+            # One at a time, and only while nothing else needs the network.
             if not self.pulls.list_images() and not self.sources.copies.is_busy and self._has_room():
                 self.keeper.has(spare)
 

@@ -109,7 +109,7 @@ class EngineStorage:
             if result.problem:
                 self._listed_with = ()
             if result.problem == "refused" and names is None:
-                names = ()  # It will never say more, and new volumes wait until it has said something.
+                names = ()  # The engine will keep refusing, and new volumes wait for a list.
             if names != self._names:
                 self._names = names
                 self._changed()

@@ -151,7 +151,7 @@ class Transfer:
                     self._orders.popleft()(end)
             if sink is not None:
                 sink = self._write(sink)
-            # Asked first: whatever a command has written before its end is there now.
+            # Ask for the exit code first: everything that the command wrote before its end can then be read.
             exit_code = end.exit_code(has_output=bool(outputs))
             has_more = False
             if buffers.has_room:

@@ -151,7 +151,7 @@ def kill_marked(mark: str) -> None:
 def _stream(file: IO[bytes] | None) -> FileStream | None:
     if file is None:
         return None
-    with file:  # It would close its descriptor at some time.
+    with file:  # Otherwise, it would close its descriptor at an unknown time.
         descriptor = os.dup(file.fileno())
     with suppress(AttributeError, OSError):  # Only Linux has larger pipes, and not for everybody.
         fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, _PIPE)

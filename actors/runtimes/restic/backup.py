@@ -38,7 +38,7 @@ def back_up(repository: Repository) -> tuple[Snapshot, ...]:
     """Back up the volume, and return all of its backups."""
     repository.open(may_create=True)
     with_room(repository, lambda: add_snapshot(repository, pauses=repository.task.settings.pause))
-    if repository.task.release:  # It is waiting, so the next ordinary backup deletes old ones.
+    if repository.task.release:  # A release is waiting, so the next ordinary backup deletes old ones.
         return tuple([snapshot.as_backup() for snapshot in repository.snapshots().backups])
     return apply_retention(repository)
 
