@@ -80,7 +80,9 @@ def _assess_copy(facts: PoolFacts, target: Target, last: PoolStatus | None) -> C
 
 def _explain_lag(facts: PoolFacts, engine: str, age_ms: int | None, *, is_reachable: bool) -> str:
     """Say why a copy is behind. A single failed round or a restart is no reason to worry."""
-    pool, node, source = facts.pool, facts.name_node(engine), facts.name_node(facts.pool.source)
+    pool = facts.pool
+    node = facts.name_node(engine)
+    source = facts.name_node(facts.pool.source)
     if (age_ms is not None and age_ms <= FRESH_MS) or pool.converting or pool.is_restoring:
         return ""
     for other, status in facts.statuses.items():
@@ -99,7 +101,8 @@ def _explain_lag(facts: PoolFacts, engine: str, age_ms: int | None, *, is_reacha
 
 def list_kept_volumes(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover) -> list[str]:
     """List the volumes with the writes that a failover has left behind. An absent host has yet to name them."""
-    suffix, there = kept_suffix(takeover.former_epoch), volumes.found.get(takeover.former_engine, ())
+    suffix = kept_suffix(takeover.former_epoch)
+    there = volumes.found.get(takeover.former_engine, ())
     if kept := sorted([name for name in there if name.endswith(suffix)]):
         return kept
     return [name + suffix for name in facts.pool.volumes] if is_former_source_away(volumes, facts, takeover) else []
@@ -108,7 +111,9 @@ def list_kept_volumes(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover
 def is_former_source_away(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover) -> bool:
     """Check whether the host that a failover has replaced has yet to set its data aside. Once it has, somebody may
     create other volumes with the same names there."""
-    pool, former, suffix = facts.pool, takeover.former_engine, kept_suffix(takeover.former_epoch)
+    pool = facts.pool
+    former = takeover.former_engine
+    suffix = kept_suffix(takeover.former_epoch)
     is_back = facts.has_copy(former) or (facts.is_reachable(former) and former not in pool.engines)
     if is_back or any(name.endswith(suffix) for name in volumes.found.get(former, ())):
         return False

@@ -83,7 +83,8 @@ def decide_step(facts: PoolFacts) -> Decision | None:
 
 
 def _list_steps(facts: PoolFacts) -> Iterator[Decision]:
-    pool, best = facts.pool, facts.survey.best_source
+    pool = facts.pool
+    best = facts.survey.best_source
     if pool.successor is not None:
         yield from _finish_takeover(facts, pool.successor)
     elif pool.handover is not None:
@@ -118,7 +119,8 @@ def why_no_heirs(facts: PoolFacts) -> str:
 def why_no_takeover(facts: PoolFacts, target: Target) -> str:
     """Say why a target would not replace a source whose machine stays silent. This is the only definition of
     "protected": the failover, the status, the list of volumes and all previews follow it."""
-    node, status = facts.name_node(target.engine), facts.statuses.get(target.engine)
+    node = facts.name_node(target.engine)
+    status = facts.statuses.get(target.engine)
     if status is None or not facts.is_reachable(target.engine):
         return f"{node} does not respond"
     if obstacle := why_no_heirs(facts) or facts.find_obstacle(target.engine):
@@ -148,8 +150,10 @@ def _begin_takeover(facts: PoolFacts) -> Iterator[Decision]:
 def _finish_takeover(facts: PoolFacts, successor: str) -> Iterator[Decision]:
     """Complete a failover once the last lease has expired, which means that the source has stopped. The successor
     renews no lease, even after a restart."""
-    pool, status = facts.pool, facts.finished_status(successor)
-    node, source = facts.name_node(successor), facts.name_node(pool.source)
+    pool = facts.pool
+    status = facts.finished_status(successor)
+    node = facts.name_node(successor)
+    source = facts.name_node(pool.source)
     cancel = PoolStep("unseal"), f"leave {pool.stack} on {source}"
     if facts.has_source and not pool.is_chosen:
         yield Decision(*cancel, "it answers again")
@@ -171,7 +175,8 @@ def _finish_takeover(facts: PoolFacts, successor: str) -> Iterator[Decision]:
 
 def _review_heirs(facts: PoolFacts, source: PoolStatus) -> Iterator[Decision]:
     for target in facts.pool.targets:
-        engine, node = target.engine, facts.name_node(target.engine)
+        engine = target.engine
+        node = facts.name_node(target.engine)
         doubt = "it cannot be reached" if engine in source.lost else why_no_heirs(facts)
         doubt = f"{facts.name_node(facts.pool.source)} is shutting down" if source.is_shutting_down else doubt
         if target.heir_since and doubt:
@@ -184,7 +189,8 @@ def _review_heirs(facts: PoolFacts, source: PoolStatus) -> Iterator[Decision]:
 
 
 def _convert_volumes(facts: PoolFacts) -> Iterator[Decision]:
-    pool, status = facts.pool, facts.finished_status(facts.pool.source)
+    pool = facts.pool
+    status = facts.finished_status(facts.pool.source)
     if status is None or (pool.converting and not pool.is_unused):
         return
     inside = tuple([name for name in status.volumes if name in (*pool.volumes, *pool.converting)])
@@ -198,8 +204,10 @@ def _convert_volumes(facts: PoolFacts) -> Iterator[Decision]:
 def _review_targets(facts: PoolFacts) -> Iterator[Decision]:
     """Decide which targets to add or retire. A copy is only given up while enough others are current. An absent host
     would delete it at an unknown time."""
-    pool, survey = facts.pool, facts.survey
-    targets, needed = pool.target_engines, pool.count - 1
+    pool = facts.pool
+    survey = facts.survey
+    targets = pool.target_engines
+    needed = pool.count - 1
     if survey.move_target is not None:
         if survey.move_target in survey.hosts and survey.move_target not in targets:
             yield Decision(PoolStep("add", survey.move_target))

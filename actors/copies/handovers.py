@@ -19,13 +19,15 @@ MAX_DRAIN_LAG_MS = 90_000
 
 def decide_handover(facts: PoolFacts) -> Decision | None:
     """Return the next step of a handover, if one is due or in progress."""
-    pool, name = facts.pool, facts.name_node(facts.pool.source)
+    pool = facts.pool
+    name = facts.name_node(facts.pool.source)
     if pool.successor is not None or pool.source is None or not facts.survey.knows_handovers:
         return None
     source = facts.statuses.get(pool.source) if facts.has_source else None
     if pool.handover is None:
         reason = _why_leave(facts, source, FRESH_MS) if source and pool.services and pool.targets else ""
-        step, action = HandoverStep("stop"), f"stop {pool.stack} for a last copy"
+        step = HandoverStep("stop")
+        action = f"stop {pool.stack} for a last copy"
         return Decision(step, action, f"{name} {reason}") if reason and pool.volumes else None
     if source is not None and not _why_leave(facts, source, MAX_DRAIN_LAG_MS):
         return Decision(HandoverStep("resume"), f"leave {pool.stack} on {name}", "no other host has continued it")
@@ -92,7 +94,8 @@ def _list_working_recipients(facts: PoolFacts) -> list[str]:
 
 def why_drain_waits(facts: PoolFacts) -> str:
     """Say why the drain of its source does not hand a stack over. Empty if it will, as far as is known."""
-    pool, survey = facts.pool, facts.survey
+    pool = facts.pool
+    survey = facts.survey
     if not survey.knows_handovers:
         return "some hosts have an older version of Raftyard"
     if survey.uncovered:

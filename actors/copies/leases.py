@@ -33,7 +33,8 @@ class SourceLeases:
     def count_again(self, now_ms: int) -> None:
         """Start counting again. After a stall, this server knows as little as after a start."""
         self._added_ms = dict.fromkeys(self._added_ms, now_ms)
-        self._renewed_ms, self._confirmed = dict(self._added_ms), set()
+        self._renewed_ms = dict(self._added_ms)
+        self._confirmed = set()
 
     def follow_order(self, targets: Iterable[str], heirs: tuple[str, ...], now_ms: int) -> None:
         """Adopt the targets and heirs of a new order. A new heir needs another snapshot before a failover, and counts

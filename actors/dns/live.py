@@ -34,7 +34,9 @@ class LiveDns:
 
     def __init__(self, data: Path, address: str, http_port: int, public: str) -> None:
         self._packages = ProviderPackages(data.resolve() / ".dns")
-        self._address, self._http_port, self._public = address, http_port, public
+        self._address = address
+        self._http_port = http_port
+        self._public = public
 
     def find_addresses(self, peer: str) -> WebHost:
         found = [self._address]
@@ -70,7 +72,8 @@ class LiveDns:
                 "changes": changes,
                 "limit_s": limit_s,
             }
-            command, data = [sys.executable, "-P", str(_PROGRAM)], msgspec.json.encode(order)
+            command = [sys.executable, "-P", str(_PROGRAM)]
+            data = msgspec.json.encode(order)
             ended = subprocess.run(command, input=data, capture_output=True, timeout=limit_s, check=False)
             answer = msgspec.json.decode(ended.stdout, type=Exchange)
         except NotInstalled as error:

@@ -26,7 +26,8 @@ def exchange_records(order: dict[str, Any]) -> dict[str, Any]:
     # lists no NS records, so that a zone can really be empty.
     if not zone.records and zone.name not in getattr(provider, "zones", ()):
         return {"problem": "the provider has no such zone, or does not show its records"}
-    written, problem = [], ""
+    written = []
+    problem = ""
     if _list_sets(zone) == order["expected"]:
         for change in order["changes"]:
             try:
@@ -58,7 +59,9 @@ def _write_set(provider: Any, zone: Any, change: dict[str, Any]) -> Any:
     from octodns.provider.plan import Plan
     from octodns.record import Create, Record, Update
 
-    name, kind, addresses = zone.hostname_from_fqdn(change["name"]), change["type"], change["addresses"]
+    name = zone.hostname_from_fqdn(change["name"])
+    kind = change["type"]
+    addresses = change["addresses"]
     old = next((record for record in zone.records if (record.name, record._type) == (name, kind)), None)
     if old is None:
         step = Create(Record.new(zone, name, {"type": kind, "ttl": change["ttl_s"], "values": addresses}, lenient=True))

@@ -45,7 +45,7 @@ class ZonePlan(NamedTuple):
         """The sets to write. Existing ones come first, because they have visitors."""
         changed = [entry for entry in self.entries if entry.wanted != entry.record.addresses]
         changed.sort(key=lambda entry: not entry.record.addresses)
-        return tuple([msgspec.structs.replace(entry.record, addresses=entry.wanted) for entry in changed])
+        return tuple(msgspec.structs.replace(entry.record, addresses=entry.wanted) for entry in changed)
 
     @property
     def aliases(self) -> list[str]:
@@ -63,7 +63,8 @@ def plan_zone(
     zone: DnsZone, domains: Collection[str], records: Sequence[RecordSet], verdicts: Mapping[str, Verdict]
 ) -> ZonePlan:
     """Plan the records of these domains, and of former ones. `verdicts` has the addresses of all current hosts."""
-    index, ours = _ZoneIndex(zone.name, records), {*zone.addresses, *verdicts}
+    index = _ZoneIndex(zone.name, records)
+    ours = {*zone.addresses, *verdicts}
     served = {index.answering_name(domain) for domain in domains}
     entries = []
     for name in sorted({*served, *zone.names}):

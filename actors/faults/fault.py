@@ -19,7 +19,8 @@ class Fault:
 
     def undo(self) -> None:
         """End the fault. Further calls have no effect, unless the first one failed."""
-        undo, self._undo = self._undo, None
+        undo = self._undo
+        self._undo = None
         if undo is None:
             return
         try:

@@ -135,7 +135,8 @@ class Targets(ABC):
             if len(named) > len(set(named)):
                 raise self._refusal("partition: a node is in two groups; list each node once")
             sides.append([name for name in names if name not in named])
-            heard, what = _same_side(sides), " | ".join(",".join(side) for side in sides if side)
+            heard = _same_side(sides)
+            what = " | ".join(",".join(side) for side in sides if side)
         pairs = [(a, b) for a in names for b in names if a != b and not heard(a, b)]
         if not pairs and not isinstance(groups, str):
             raise self._refusal("partition: all nodes are in one group, so nothing is cut; omit at least one")

@@ -110,9 +110,11 @@ def _size(text: str) -> int:
 def _fitted(text: str, room: int) -> str:
     """Cut the middle out of a text that is too long. It begins with the reason, and ends with the command that
     helps."""
-    shown, half = text, min(len(text), room) // 2
+    shown = text
+    half = min(len(text), room) // 2
     while _size(shown) > room and half:
-        shown, half = f"{text[:half]} … {text[-half:]}", half * 9 // 10
+        shown = f"{text[:half]} … {text[-half:]}"
+        half = half * 9 // 10
     return shown
 
 

@@ -32,7 +32,8 @@ def check_cluster_has_copies(cluster: str, services: Iterable[tuple[str, Service
 
 def _find_obstacle(spec: ServiceSpec, mount: Mount) -> tuple[str, str] | None:
     """Describe a mount whose data would be left behind on a lost host, and say what to write instead."""
-    source, named = mount.source, f"use a named volume, such as data:{mount.target}"
+    source = mount.source
+    named = f"use a named volume, such as data:{mount.target}"
     if mount.type == "volume" and not source and not spec.is_cron:
         return f"the anonymous volume at {mount.target}", f"{named}, or a tmpfs; either starts without the present data"
     if not is_on_one_engine(mount):

@@ -122,7 +122,8 @@ def is_redirect(target: str) -> bool:
 def _ways_around(spec: ServiceSpec) -> Iterator[InvalidCall]:
     """Yield an error for each way in which other machines could reach the port behind a guard directly."""
     for domain in [candidate for candidate in spec.domains if candidate.is_guarded and not candidate.redirect]:
-        around, behind = f"a way around the guard of {domain.name}{domain.path}", port_of(spec, domain)
+        around = f"a way around the guard of {domain.name}{domain.path}"
+        behind = port_of(spec, domain)
         assert behind is not None
         if spec.network_mode == "host":
             yield InvalidCall("$.network_mode", f"the network of the host would be {around}", "omit it")
@@ -143,7 +144,8 @@ def _open_twins(spec: ServiceSpec) -> Iterator[InvalidCall]:
     }
     guards = {root: spec.domains[i] for i, root in roots.items() if spec.domains[i].is_guarded}
     for i, root in roots.items():
-        route, guard = spec.domains[i], guards.get(root)
+        route = spec.domains[i]
+        guard = guards.get(root)
         if guard is not None and not route.is_guarded and route.match != "exact":
             what = f"{route.name}{route.path} would be a way around the guard of {guard.name}{guard.path}"
             yield InvalidCall(f"$.domains[{i}]", what, "guard both, or omit strip_prefix")

@@ -17,7 +17,8 @@ class InvalidCall(InvalidRequest):
 
     def __init__(self, path: str, message: str, hint: str, *, key: str | None = None) -> None:
         super().__init__(message, path=path, hint=hint)
-        self.message, self.key = message, key
+        self.message = message
+        self.key = key
 
 
 @contextmanager
@@ -32,7 +33,8 @@ def within(place: str) -> Iterator[None]:
 def unknown(kind: str, word: object, known: Iterable[str], path: str, also: Iterable[str] = ()) -> InvalidCall:
     """Return the error for an unknown word of this `kind`: a field, key or setting. The words in `also` are known, too,
     but not worth listing."""
-    name, words = str(word)[:100], tuple(known)
+    name = str(word)[:100]
+    words = tuple(known)
     where = "" if path == "$" else " here"
     hint = did_you_mean(name, (*words, *also), f"the {kind}s{where} are {', '.join(words)}" if words else "omit it")
     return InvalidCall(f"{path}.{name}", f"unknown {kind} {name}", hint, key=name)

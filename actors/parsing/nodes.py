@@ -58,7 +58,8 @@ def read_node(name: str, body: object) -> UpdateNode:
     check_words(wanted.resources or {}, wanted.labels or {})
     if wanted.gpu_model is not None and len(wanted.gpu_model) > LONGEST_MODEL:
         raise InvalidCall("$.gpu_model", "the name is too long", f"use {LONGEST_MODEL} letters at most")
-    drain, platform = wanted.drain or Drain(), wanted.platform
+    drain = wanted.drain or Drain()
+    platform = wanted.platform
     return UpdateNode(
         name=name,
         availability=wanted.availability,

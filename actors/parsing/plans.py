@@ -170,11 +170,13 @@ def _stack(asked: object) -> PlannedProject:
 
 
 def _drain(asked: object, resolve: Resolve) -> DrainPlanRequest:
-    path, hint = "$.drain", '{"drain": ["localhost:8002"]}'
+    path = "$.drain"
+    hint = '{"drain": ["localhost:8002"]}'
     if not isinstance(asked, Mapping):
         return DrainPlanRequest(nodes=_nodes(asked, path, resolve, hint))
     given = _object(asked, path, PlannedDrain, hint)
-    parallel, deadline_s = given.get("max_parallel", 0), given.get("deadline_s")
+    parallel = given.get("max_parallel", 0)
+    deadline_s = given.get("deadline_s")
     if not isinstance(parallel, int) or isinstance(parallel, bool) or parallel < 0:
         raise InvalidCall(f"{path}.max_parallel", "expected a whole number", "use 0 (all at once) or more")
     if deadline_s is not None and (

@@ -92,7 +92,9 @@ def _in_usual_spelling(spec: ServiceSpec) -> ServiceSpec:
 def _with_meanings(body: Mapping[str, Any]) -> dict[str, Any]:
     """Add explicit values for the omitted fields whose default was different in older logs."""
     said = dict(body)
-    ports, domains, restart = said.get("ports"), said.get("domains"), said.get("restart")
+    ports = said.get("ports")
+    domains = said.get("domains")
+    restart = said.get("restart")
     if isinstance(domains, list | tuple):
         said["domains"] = [spelled_out(domain) for domain in domains]
     if isinstance(ports, list | tuple):
@@ -236,7 +238,8 @@ def _check_cluster(spec: ServiceSpec, name: str) -> None:
         raise InvalidCall("$.reservations.gpu_milli", message, "omit it")
     most = spec.placement.max_replicas_per_node
     if most > 1:
-        path, hint = "$.placement.max_replicas_per_node", "omit it"
+        path = "$.placement.max_replicas_per_node"
+        hint = "omit it"
         raise InvalidCall(path, f"{most} nodes of a cluster on one node would be lost together", hint)
     # A global service counts its nodes itself.
     replicas = max(1, spec.replicas) if spec.is_global else spec.replicas

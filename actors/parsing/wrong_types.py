@@ -49,7 +49,8 @@ def converted(body: object, kind: type[Struct], example: str = "", also: Iterabl
     except msgspec.ValidationError as error:
         text, path, is_key = _split_error(error)
         message = describe_error(error)
-    wanted, path = type_at(kind, path), exact_path(kind, body, path)
+    wanted = type_at(kind, path)
+    path = exact_path(kind, body, path)
     if is_key:
         raise InvalidCall(path, f"a key is invalid: {message}", what_is_right(str))
     if field := _UNKNOWN.fullmatch(text):
@@ -121,7 +122,8 @@ def exact_path(root: Any, body: Any, path: str) -> str:
     above, found, below = path.partition(_SOME_KEY)
     if not found:
         return path
-    values, wanted = body, type_at(root, above + _SOME_KEY)
+    values = body
+    wanted = type_at(root, above + _SOME_KEY)
     with suppress(LookupError, TypeError, AttributeError):  # The name of an unknown field can look like a path.
         for field, index, _ in _STEP.findall(above):
             values = values[int(index)] if index else values[field]

@@ -30,7 +30,8 @@ def count_workers(root: Path = Path("/")) -> int:
         limit = min(_list_processor_quotas(root), default=inf)
     else:
         psutil = import_module("psutil")
-        own, free = psutil.Process().memory_info().rss, psutil.virtual_memory().available
+        own = psutil.Process().memory_info().rss
+        free = psutil.virtual_memory().available
         limit = MAX_WINDOWS_PROCESSES if IS_WINDOWS else inf
     return max(1, int(min(ceil(min(processors, limit)), free / (2 * own))))  # Each may grow to twice this size.
 
@@ -55,7 +56,8 @@ def _list_cgroups(root: Path, controller: str) -> Iterator[Path]:
     for line in _read_text(root / "proc/self/cgroup").splitlines():
         _, controllers, path = line.split(":", 2)
         if not controllers or controller in controllers.split(","):
-            top, own = root / "sys/fs/cgroup" / (controllers and controller), Path(path.lstrip("/"))
+            top = root / "sys/fs/cgroup" / (controllers and controller)
+            own = Path(path.lstrip("/"))
             yield from (top / folder for folder in (own, *own.parents))
 
 

@@ -22,7 +22,8 @@ if sys.platform == "win32":
 
     @contextmanager
     def _console_mode(descriptor: int, *, add: int, remove: int = 0) -> Iterator[None]:
-        handle, before = wintypes.HANDLE(msvcrt.get_osfhandle(descriptor)), wintypes.DWORD()
+        handle = wintypes.HANDLE(msvcrt.get_osfhandle(descriptor))
+        before = wintypes.DWORD()
         _kernel.GetConsoleMode(handle, ctypes.byref(before))
         _kernel.SetConsoleMode(handle, before.value & ~remove | add)
         try:

@@ -36,7 +36,9 @@ def _limit(value: int) -> int:
 
 
 def _become(launch: dict[str, object]) -> None:
-    argv, env, ulimits = launch["argv"], launch["env"], launch.get("ulimits", {})
+    argv = launch["argv"]
+    env = launch["env"]
+    ulimits = launch.get("ulimits", {})
     assert isinstance(argv, list) and isinstance(env, dict) and isinstance(ulimits, dict)
     for name, (soft, hard) in ulimits.items():
         try:
@@ -46,7 +48,8 @@ def _become(launch: dict[str, object]) -> None:
     os.chdir(str(launch["cwd"]))
     # The first call imports a module that the replica's user may not be allowed to read.
     os.get_exec_path(env)
-    user, groups = str(launch.get("user", "")), launch.get("groups", [])
+    user = str(launch.get("user", ""))
+    groups = launch.get("groups", [])
     if os.geteuid() == 0 and (user or groups):
         assert isinstance(groups, list)
         uid, gid = owner_of(user or "0")

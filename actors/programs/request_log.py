@@ -59,7 +59,8 @@ def main() -> None:
     os.set_blocking(0, True)
     # A pipe is kept in pages that lines do not fill, so HAProxy may have dropped some if it is nearly full.
     nearly_full = fcntl.fcntl(0, fcntl.F_GETPIPE_SZ) * 3 // 4
-    writer, rest = Writer("."), b""
+    writer = Writer(".")
+    rest = b""
     while data := os.read(0, PIPE_BYTES):
         *lines, rest = (rest + data).split(b"\n")
         writer.add(lines)
@@ -121,7 +122,8 @@ class Writer:
         """Return a unique time for the next line. Readers continue after a time, so no two lines may have the same one,
         although HAProxy has several threads."""
         if logged_us < self._last_us - _CLOCK_STEP_US:
-            self._path, self._last_us = "", 0
+            self._path = ""
+            self._last_us = 0
         self._last_us = max(logged_us, self._last_us + 1)
         return self._last_us
 
@@ -133,7 +135,9 @@ class Writer:
         is_old = first_us - self._began_us > _DAY_S * 1_000_000
         if not self._path or is_old or self._size + len(data) > MAX_FILE_BYTES:
             self._make_room()
-            self._path, self._size, self._began_us = os.path.join(self._folder, f"{first_us:018d}{LINES}"), 0, first_us
+            self._path = os.path.join(self._folder, f"{first_us:018d}{LINES}")
+            self._size = 0
+            self._began_us = first_us
         file = os.open(self._path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         try:
             if os.write(file, data) < len(data):
@@ -145,7 +149,8 @@ class Writer:
 
     def _make_room(self) -> None:
         """Delete files, so that the next one fits into the limit, and into a tenth of the free space."""
-        now_s, kept = time.time(), []
+        now_s = time.time()
+        kept = []
         for entry in sorted(os.scandir(self._folder), key=lambda entry: entry.name):
             found = entry.stat()
             if entry.name.endswith(COUNTS) and now_s - found.st_mtime > 2 * _DAY_S:
@@ -168,7 +173,8 @@ class Writer:
         file = os.open(os.path.join(self._folder, f"{cluster},{service}{COUNTS}"), os.O_RDWR | os.O_CREAT, 0o600)
         try:
             for interval_s, first, slots in PERIODS:
-                began_s, place = time_s - time_s % interval_s, (first + time_s // interval_s % slots) * SLOT.size
+                began_s = time_s - time_s % interval_s
+                place = (first + time_s // interval_s % slots) * SLOT.size
                 known_s, *known = SLOT.unpack(os.pread(file, SLOT.size, place).ljust(SLOT.size, b"\0"))
                 sums = map(sum, zip(known, numbers, strict=True)) if known_s == began_s else numbers
                 os.pwrite(file, SLOT.pack(began_s, *sums), place)

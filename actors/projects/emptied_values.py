@@ -19,9 +19,11 @@ def variables_with_values(pattern: str, text: str) -> set[int]:
     side has to match, because the rest may have been edited."""
     parts = _MARKER.split(f"{_START}{pattern}{_END}")
     literals, numbers = parts[::2], [int(number) for number in parts[1::2]]
-    compact, position = _without_spaces(f"{_START}{text}{_END}"), 0
+    compact = _without_spaces(f"{_START}{text}{_END}")
+    position = 0
     with_values: set[int] = set()
-    left, neighbors = literals[0], []
+    left = literals[0]
+    neighbors = []
     for number, right in zip(numbers, literals[1:], strict=True):
         neighbors.append(number)
         if not right.strip():
@@ -32,14 +34,16 @@ def variables_with_values(pattern: str, text: str) -> set[int]:
                 if compact.find(_through_first_word(right), position) > position:
                     with_values.update(neighbors)
                 break
-        left, neighbors = right, []
+        left = right
+        neighbors = []
     return with_values
 
 
 def variables_that_explain(pattern: str, text: str) -> set[int]:
     """Return the numbers of all markers in `pattern` if other values in their places turn it into `text`."""
     parts = _MARKER.split(f"{_START}{pattern}{_END}")
-    text, position = f"{_START}{text}{_END}", 0
+    text = f"{_START}{text}{_END}"
+    position = 0
     for literal in parts[::2]:
         if (start := text.find(literal, position)) < 0:
             return set()

@@ -22,7 +22,7 @@ def included_variable_files(sources: Sources) -> Iterator[tuple[tuple[str, ...],
         variables = _resolve_paths(folder, include.get("env_file")) or [path / ".env" for path in directories]
         documents = [_read_mapping(file) for file in files]
         defined = [(kind, name) for top in documents for kind in ("secrets", "configs") for name in top.get(kind) or ()]
-        if existing := tuple([str(file) for file in variables if file.is_file()]):
+        if existing := tuple(str(file) for file in variables if file.is_file()):
             yield existing, defined
 
 

@@ -30,7 +30,8 @@ def check_limits(sources: Sources, stack: str) -> None:
     environment = sources.environment() | {"COMPOSE_PROJECT_NAME": project_name(stack)}
     variables = _add_variables(environment, folder, variable_files(sources))
     paths: list[Path | None] = [*compose_files(sources), *[None] * ("-" in sources.files)]
-    waiting, seen = [_File(path, folder, variables) for path in paths], set()
+    waiting = [_File(path, folder, variables) for path in paths]
+    seen = set()
     while waiting:
         file = waiting.pop()
         key = (file.path and file.path.resolve(), file.folder.resolve())
@@ -42,7 +43,8 @@ def check_limits(sources: Sources, stack: str) -> None:
 
 def _check_file(file: _File) -> list[Any]:
     """Return the documents in a file with their variables replaced, if they may name other files."""
-    label, documents = file.path or "-", []
+    label = file.path or "-"
+    documents = []
     try:
         text = decoded(read_bytes(file.path) if file.path else read_standard_input(), "replace")
         YamlLimits().check_text(text)

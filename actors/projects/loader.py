@@ -119,7 +119,7 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     omit_inherited(document)
     record_choice(document, _services_of_all_profiles(command, sources, stack))
     values = _values(command, sources, stack, variables_in(document))
-    if missing := tuple([name for name, value in values.items() if value is None]):
+    if missing := tuple(name for name, value in values.items() if value is None):
         for env_files, defined in included_variable_files(sources):
             included = _values(command, sources._replace(env_files=env_files), stack, missing)
             add_included_contents(document, defined, included)

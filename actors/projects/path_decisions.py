@@ -118,7 +118,8 @@ def decide_in_place(
     """Decide on the server, where the content does not matter. `binds` are the bind mounts of all services. None if the
     stack has something else for this path, which `decide` protects. is_alone: on a single server, files stay mounted,
     so that programs can reload them."""
-    mounted, is_file = _mounted_from(path, deployed), os.path.isfile(path.source)
+    mounted = _mounted_from(path, deployed)
+    is_file = os.path.isfile(path.source)
     if path.volume in deployed.volumes and not is_file and not mounted:
         return None
     is_missing = not os.path.exists(path.source)
@@ -261,7 +262,8 @@ def _as_configs(path: RelativePath, content: LocalContent) -> Decision:
 
 def holds_settings(path: RelativePath) -> bool:
     """Check whether replicas probably only read a path, although they may write to it."""
-    content, name = local_content(Path(path.source)), posixpath.basename(path.written)
+    content = local_content(Path(path.source))
+    name = posixpath.basename(path.written)
     if content.kind == "missing" and _FILE_NAME.fullmatch(name):
         return not has_data_name(name)
     is_unknown = content.kind == "special" or (content.kind == "file" and bool(content.obstacle))
@@ -296,7 +298,7 @@ def _mounted_from(path: RelativePath, deployed: Deployed) -> dict[str, str]:
 def _mounted_over(path: RelativePath, others: Mapping[str, Sequence[str]]) -> tuple[Path, ...]:
     """List the local paths below this one that no replica sees, because something else is mounted there."""
     hidden = [{*_below(bind.target, others[bind.service])} for bind in path.binds]
-    return tuple([Path(path.source, inner) for inner in sorted(set.intersection(*hidden))])
+    return tuple(Path(path.source, inner) for inner in sorted(set.intersection(*hidden)))
 
 
 def _below(target: str, paths: Sequence[str]) -> Iterator[str]:

@@ -124,7 +124,8 @@ def replace_relative_paths(
 
 def _summarize(decisions: Mapping[RelativePath, Decision], stack: str, options: PathOptions) -> Replaced:
     """Say what has become of the paths, and which of them have to be imported."""
-    imports, notes = {}, []
+    imports = {}
+    notes = []
     for path, decision in decisions.items():
         text = decision.text
         if decision.kind == "import":
@@ -144,7 +145,7 @@ def _paths(document: dict[str, Any], relative: Mapping[str, str]) -> list[Relati
     services = document["services"]
     binds = [*binds_in(document), *[bind for name in services for bind in inherited_binds(document, name)]]
     paths = [
-        RelativePath(written, source, tuple([bind for bind in binds if bind.source == source]))
+        RelativePath(written, source, tuple(bind for bind in binds if bind.source == source))
         for source, written in relative.items()
         if "{{" not in written
     ]
@@ -263,7 +264,8 @@ def _replace_mount(document: dict[str, Any], path: RelativePath, bind: Bind, dec
 def _add_files(
     document: dict[str, Any], bind: Bind, decision: Decision, targets: list[str], deployed: Deployed, folder: Path
 ) -> None:
-    service, is_running = document["services"][bind.service], deployed.services.get(bind.service, {}).get("running")
+    service = document["services"][bind.service]
+    is_running = deployed.services.get(bind.service, {}).get("running")
     running = {file["target"]: file for file in deployed.parts(bind.service, "configs", "secrets") if is_running}
     hidden = [target for target in targets if target.startswith(f"{bind.target}/")]
     for file in decision.content.files:

@@ -59,7 +59,8 @@ class ServerHost(msgspec.Struct, frozen=True, kw_only=True):
     def _editing_permissions(self) -> Iterator[list[Permission]]:
         import fcntl  # Clients on other machines may lack it.
 
-        folder, lock = Path(self.folder), os.open(Path(self.folder, "id"), os.O_RDONLY)
+        folder = Path(self.folder)
+        lock = os.open(Path(self.folder, "id"), os.O_RDONLY)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX)
             stored = [*read_permissions(folder)]

@@ -23,7 +23,7 @@ from .server_folder import is_server_folder
 
 NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 """The names under which Compose looks for the files of a project, in its order."""
-OVERRIDE_NAMES = tuple([f"{name}.override.{end}" for name in ("compose", "docker-compose") for end in ("yml", "yaml")])
+OVERRIDE_NAMES = tuple(f"{name}.override.{end}" for name in ("compose", "docker-compose") for end in ("yml", "yaml"))
 CONNECTION = ("DEFAULT_HOST", "PORT", "TOKEN")
 """The settings with which a client finds the server."""
 NO_FILE = f"there is no {' or '.join(NAMES[::2])} here; change to its directory, or specify the file"
@@ -93,7 +93,7 @@ def withheld_variables(environ: Mapping[str, str], url: str = "") -> tuple[str, 
         "PORT": port and port[1],
         "TOKEN": environ.get("RAFTYARD_TOKEN"),
     }
-    return tuple([name for name in CONNECTION if name in environ and (used[name] or environ[name]) == environ[name]])
+    return tuple(name for name in CONNECTION if name in environ and (used[name] or environ[name]) == environ[name])
 
 
 @contextmanager
@@ -178,7 +178,7 @@ def notes_on_unread_files(sources: Sources) -> tuple[str, ...]:
     if sources.files or _listed_files(sources):
         return ()
     unread = [(first, other) for first, *others in _usual_files(sources) for other in others]
-    return tuple([f"{other.name} is not read, because there is also {first.name}" for first, other in unread])
+    return tuple(f"{other.name} is not read, because there is also {first.name}" for first, other in unread)
 
 
 def _listed_files(sources: Sources) -> list[Path]:
@@ -218,7 +218,7 @@ def select_paths(sources: Sources, paths: Sequence[Path]) -> Sources:
     if all(file.parent == folder.resolve() for file in files):
         return in_folder
     # The files are in a parent directory, or in COMPOSE_FILE, which Compose would resolve in our working directory.
-    sources = sources._replace(files=tuple([str(folder / file) for file in files]))
+    sources = sources._replace(files=tuple(str(folder / file) for file in files))
     all_env_files = dict.fromkeys((*variable_files(sources), *variable_files(in_folder)))
     return sources._replace(env_files=tuple(map(str, all_env_files)))
 

@@ -216,7 +216,8 @@ class Agent(Actor):
 
     def _report(self, to: str) -> None:
         """Send the state of every task, and what else the leader needs to know about this node."""
-        version, observed = self._version, None
+        version = self._version
+        observed = None
         if self._on_engines:
             # A version is not confirmed while an engine has not received it, or cannot report on it.
             version = min(version, self._on_engines.version())

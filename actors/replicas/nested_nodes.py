@@ -32,7 +32,9 @@ class NestedRuntime:
     def reach(self, assignments: Assignments) -> tuple[RunNestedNodes, ...]:
         """Return the messages that are needed to run exactly the assigned nodes."""
         before = self._nodes
-        self._node, self._nodes, self._tasks = assignments.node, {}, {}
+        self._node = assignments.node
+        self._nodes = {}
+        self._tasks = {}
         for run in assignments.runs:
             if run.generation is None:
                 continue

@@ -65,7 +65,9 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
 
     def note_passed_check(self, now_ns: int) -> None:
         """Record that its health check has passed."""
-        self.passed_ns, self.has_restarted, self.overdue = now_ns, None, ""
+        self.passed_ns = now_ns
+        self.has_restarted = None
+        self.overdue = ""
         self.note_ready("health", now_ns)
 
     def note_ready(self, sign: str, now_ns: int) -> None:

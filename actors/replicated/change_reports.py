@@ -86,7 +86,9 @@ class ChangeReports:
         if report.snapshot is not None:
             self._on_change(Change(index=report.index, snapshot=report.snapshot))
             return
-        command, result, error = _decode(report.command), None, None
+        command = _decode(report.command)
+        result = None
+        error = None
         try:
             result = opened(report.answer)
         except MachineRaised as raised:

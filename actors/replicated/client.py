@@ -34,8 +34,10 @@ class ReplicatedClient(GroupCalls):
             split(member)
         with needing_pyzmq():
             from ..transport.keys import Keys
-        self.name, self.actor = name, cluster_actor(name)
-        self._members, self._keys = tuple(members), Keys(secret)
+        self.name = name
+        self.actor = cluster_actor(name)
+        self._members = tuple(members)
+        self._keys = Keys(secret)
         self._system = PerProcess(self._connect)
 
     @property
@@ -76,7 +78,8 @@ class ClientDoor(GroupDoor):
 
     def __init__(self, name: str, members: tuple[str, ...], transport: Transport) -> None:
         super().__init__(name, is_spread=True)
-        self._members, self._transport = members, transport
+        self._members = members
+        self._transport = transport
         self._terms: dict[str, int] = {}
         """The members that say that they lead, with their terms."""
         self._has_answers = False

@@ -80,7 +80,8 @@ class Group(GroupDoor):
         self._home = home
         self._claims = Claims(name)
         self._members = GroupMembers(self, home, self._claims, make, config, link_policy, observe, names, changes)
-        self._commands, self._queries = Samples(), Samples()
+        self._commands = Samples()
+        self._queries = Samples()
         self._hosts: GroupHosts | None = None
         if transport is not None:
             tell = self._members.start, self._claimed, self._follow

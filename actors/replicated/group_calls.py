@@ -153,7 +153,9 @@ class Session:
         """Provide the message to send. If it is not accepted, the next command gets its number."""
         number = self.sequence + 1 if sequence is None else sequence
         message = ApplyCommand.of(command, timeout_s, session=self.name, sequence=number)
-        before, self.sequence, self._last = self.sequence, max(self.sequence, number), (command, number)
+        before = self.sequence
+        self.sequence = max(self.sequence, number)
+        self._last = (command, number)
         try:
             yield message
         except (NoLeader, QueueFull, Conflict, InvalidRequest):

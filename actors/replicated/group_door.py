@@ -241,8 +241,10 @@ class GroupDoor(Actor):
     def _accept(self, message: ApplyCommand | ReadState, take: Callable[[Any, Promise], None]) -> Promise | None:
         """Accept a command or a read, and return the promise that `ask` waits for. Actors receive an Answered
         instead."""
-        promise, context = self.context.promise(), self.context
-        reply_to, ref = message.reply_to, message.ref
+        promise = self.context.promise()
+        context = self.context
+        reply_to = message.reply_to
+        ref = message.ref
         if reply_to is not None:
             promise.on_settled(
                 lambda done: context.send(reply_to, Answered(ref=ref, result=done.value, error=done.error))
@@ -306,7 +308,8 @@ class GroupDoor(Actor):
             entry = self._enter(line, number, message.command, message.version)
         else:
             line = self._lines.get(message.session) or _Line(message.session)
-            number, entry = message.sequence, self._entry(line, message)
+            number = message.sequence
+            entry = self._entry(line, message)
             self._lines[line.name] = line
         caller = self.wait(promise, message.within_s, lambda within_s: self._give_up(line, number, within_s))
         entry.callers.append(caller)
@@ -504,7 +507,8 @@ class GroupDoor(Actor):
             self._read_here(message, reading)
             return
         if message.refused is not None:
-            reading.reason, reading.due_s = message.refused, 0.0
+            reading.reason = message.refused
+            reading.due_s = 0.0
             return
         del self._readings[message.ref]
         self._settle(reading.caller, message.answer)

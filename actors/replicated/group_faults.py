@@ -58,12 +58,16 @@ class GroupFaults(GroupCalls, ABC):
     def replace(self, member: str, timeout_s: float = 30.0) -> None: ...
 
     def _prepare_faults(self, link: LinkPolicy, disks: DiskFaults | None) -> None:
-        self._usual_link, self._usual_disk = link, disks
+        self._usual_link = link
+        self._usual_disk = disks
         self._targets = _MemberTargets(self)
         self._fault_numbers = count()
-        self._cuts, self._worse_links = Layers(self._set_cut), Layers(self._set_policy)
-        self._down, self._paused = Layers(self._set_down), Layers(self._set_paused)
-        self._disks, self._clocks = Layers(self._set_disk), Layers(self._set_clock)
+        self._cuts = Layers(self._set_cut)
+        self._worse_links = Layers(self._set_policy)
+        self._down = Layers(self._set_down)
+        self._paused = Layers(self._set_paused)
+        self._disks = Layers(self._set_disk)
+        self._clocks = Layers(self._set_clock)
         self._all_layers = self._cuts, self._worse_links, self._paused, self._disks, self._clocks, self._down
 
     def _forget_faults(self) -> None:
@@ -181,7 +185,8 @@ class GroupFaults(GroupCalls, ABC):
             raise ValueError("clock: nothing happens; add leap or rate")
         if rate is not None and not 0 < rate < math.inf:
             raise ValueError(f"clock: a clock never goes back or stands still; write a rate above 0, not {rate!r}")
-        members, leap_ns = self._select_own(of, "change its clock"), ns_of(leap or 0)
+        members = self._select_own(of, "change its clock")
+        leap_ns = ns_of(leap or 0)
         for member in members:
             self.system.set_clock(node_actor(self.name, member), leap_ns=leap_ns)
         return self._begin("clock", self._clocks, members, {} if rate is None else {"rate": rate}, for_)

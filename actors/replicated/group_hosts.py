@@ -40,8 +40,10 @@ class MemberLocations:
     """The process of each actor of a group, by its address, which is also the name of its member."""
 
     def __init__(self, group: str, me: str) -> None:
-        self._front, self._me = cluster_actor(group), me
-        self._nodes, self._links = node_actor(group, ""), link_actor(group, "", "").removesuffix("->")
+        self._front = cluster_actor(group)
+        self._me = me
+        self._nodes = node_actor(group, "")
+        self._links = link_actor(group, "", "").removesuffix("->")
 
     def get(self, actor: str, /) -> str | None:
         """Return the address of an actor's process, or None if the actor receives no messages from other processes."""
@@ -105,7 +107,8 @@ class GroupHosts:
     def follow(self, members: tuple[str, ...], present: tuple[str, ...]) -> None:
         """Connect to the `members` according to the log, and to removed members that still participate."""
         self.names = members
-        before, self._connected = self._connected, tuple(sorted({*members, *present}))
+        before = self._connected
+        self._connected = tuple(sorted({*members, *present}))
         if not set(self._connected) <= set(before):
             self.transport.follow(tuple(sorted({*before, *self._connected})))
         if not set(before) <= set(self._connected):
@@ -127,7 +130,8 @@ class GroupHosts:
             return f"{self.me} has been removed from the group"
         away = {peer: why for peer, why in self.transport.problems().items() if peer in self.names}
         problems = [f"{peer} {reason}" for peer, reason in away.items()]
-        here, needed = len(self.names) - len(away), len(self.names) // 2 + 1
+        here = len(self.names) - len(away)
+        needed = len(self.names) // 2 + 1
         if not self._home.founders:
             problems.append("the group is founded when all members have been reached once")
         elif here < needed:

@@ -206,7 +206,8 @@ class GroupMembers:
             self._failed(NodeFailed(node=member, reason=str(error), is_damaged=is_damaged))
             return
         if not isinstance(storage, MemoryStorage):
-            disk, owner = disk_actor(self._id, member), node_actor(self._id, member)
+            disk = disk_actor(self._id, member)
+            owner = node_actor(self._id, member)
             self._context.spawn(Disk, disk, owner, storage, restart=msgspec.structs.replace(RESTARTS, delay_s=0.0))
             storage = disk
         self._start_member(member, storage)
@@ -287,7 +288,8 @@ class GroupMembers:
     # -- members that are replaced ---------------------------------------------------------------------------
 
     def _replace(self, message: ReplaceMember) -> Promise:
-        promise, member = self._context.promise(), message.member
+        promise = self._context.promise()
+        member = message.member
         try:
             self._check_may_replace(member)
         except RaftyardError as error:
@@ -381,7 +383,8 @@ class GroupMembers:
     # -- members that leave for good -------------------------------------------------------------------------
 
     def _await_removal(self, message: AwaitRemoval) -> Promise:
-        promise, member = self._context.promise(), message.member
+        promise = self._context.promise()
+        member = message.member
 
         def not_yet(within_s: float) -> RaftyardError:
             del self._removing[caller]
@@ -435,7 +438,8 @@ class GroupMembers:
         self.look_after()
 
     def _tell_replaced(self, error: RaftyardError | None) -> None:
-        callers, self._replaced = self._replaced, []
+        callers = self._replaced
+        self._replaced = []
         for promise in filter(None, map(self._front.end_waiting, callers)):
             if error is None:
                 promise.keep(None)

@@ -203,7 +203,8 @@ class MachineMember(MemberWithRunner):
     def on_leader_known(self, term: int, leader: str | None) -> None:
         if not self._tells_leader or leader == self.node:
             return
-        followed, self._followed = self._followed, leader or ""
+        followed = self._followed
+        self._followed = leader or ""
         if leader is not None:
             send_reliably(self.context, self._front, LeaderClaim(node=leader, term=term))
         elif followed:
@@ -249,7 +250,8 @@ class MachineMember(MemberWithRunner):
     def _tell_members(self) -> None:
         """Report the members to the group, if they run in several processes. The first leader records the founding
         members in the log."""
-        members, raft = self._code.members, self.raft
+        members = self._code.members
+        raft = self.raft
         present = tuple(sorted({name_of(member) for member in raft.membership.members}))
         if members:
             agreed = MembersAgreed(members=members, present=present, version=self._code.version)
@@ -347,7 +349,8 @@ class MachineMember(MemberWithRunner):
             return  # It has not applied all earlier times yet.
         now_ms = self.context.now_ns() // NS_PER_MS
         if self._clock_term != raft.term:
-            self._clock_term, self._clock_start_ms = raft.term, self._leads_since_ms - self._sessions.now_ms
+            self._clock_term = raft.term
+            self._clock_start_ms = self._leads_since_ms - self._sessions.now_ms
             self._told_ms = self._sessions.now_ms
         log_ms = now_ms - self._clock_start_ms
         if log_ms - self._told_ms >= (PRECISE_TIME_TOLD_MS if self._code.needs_time else TIME_TOLD_MS):
@@ -387,7 +390,8 @@ class MachineMember(MemberWithRunner):
 
     def on_snapshot_durable(self) -> None:
         """Answer the callers whose entries the snapshot includes. The others need another one."""
-        wanted, saved = self._states_wanted, self.raft.snapshot_index
+        wanted = self._states_wanted
+        saved = self.raft.snapshot_index
         self._states_wanted = [(index, promise) for index, promise in wanted if index > saved]
         for index, promise in wanted:
             if index <= saved:
@@ -408,7 +412,8 @@ class MachineMember(MemberWithRunner):
         def answer(error: str | None) -> None:
             if error is None and not self._is_changing():
                 raft = self.raft
-                now, leader = raft.membership, raft.leader and name_of(raft.leader)
+                now = raft.membership
+                leader = raft.leader and name_of(raft.leader)
                 told = MemberList(
                     ref=question.ref, voters=now.voters, learners=now.learners, leader=leader, term=raft.term
                 )
@@ -422,7 +427,8 @@ class MachineMember(MemberWithRunner):
 
     def _change_members(self, wanted: UpdateMembers) -> str | None:
         """Take the next step, because the core allows one change at a time, or return why it is not possible."""
-        membership, agreed = self.raft.membership, self._code.members
+        membership = self.raft.membership
+        agreed = self._code.members
         if self._tells_leader and not agreed:
             return None  # Otherwise, the log would begin without a member that is just being replaced.
         leaving = () if wanted.leaving is None else (self.id_of(wanted.leaving),)

@@ -153,7 +153,8 @@ class MemberWithRunner(Member):
     def _apply_slice(self) -> None:
         if self._taking is not None:
             return
-        entries, restores = self._next_entries(), self._restores
+        entries = self._next_entries()
+        restores = self._restores
         if entries:
             self._applying = True
             self.run_machine(

@@ -147,7 +147,8 @@ class Replicated(GroupFaults):
         self.name = name
         self.actor = cluster_actor(name)
         """The actor that receives ApplyCommand and ReadState from other actors."""
-        self._names, self._own_member = names, me
+        self._names = names
+        self._own_member = me
         self.here = names if me is None else (me,)
         """The members that run in this process."""
         self._transport: Transport | None = None
@@ -191,7 +192,8 @@ class Replicated(GroupFaults):
 
     def _connect(self, me: str, secret: str, listen: str | None) -> Transport:
         """Connect to the processes of the other members, so that messages can be sent to their actors."""
-        system, actor = self.system, self.actor
+        system = self.system
+        actor = self.actor
         transport = connect(
             me,
             tuple(member for member in self.members if member != me),
@@ -205,7 +207,8 @@ class Replicated(GroupFaults):
         return transport
 
     def _disconnect(self) -> None:
-        transport, self._transport = self._transport, None
+        transport = self._transport
+        self._transport = None
         if transport is not None:
             self.system.elsewhere = tuple(send for send in self.system.elsewhere if send != transport.send)
             transport.close()
@@ -334,7 +337,8 @@ class Replicated(GroupFaults):
     def _ask_members(self, question: SaveState | ShowState, timeout_s: float) -> dict[str, Any]:
         """Ask the members that take part, and return their answers by name."""
         check_timeout(timeout_s)
-        failed, until_ns = self.failed(), self.system.now_ns + ns_from_s(timeout_s)
+        failed = self.failed()
+        until_ns = self.system.now_ns + ns_from_s(timeout_s)
         answers = {}
         for member in self.here:
             if member in failed:

@@ -173,7 +173,8 @@ class Leases(Actor):
 
     def _renew(self) -> None:
         if self._leases:
-            me, tokens = self.context.name, list(self._leases)
+            me = self.context.name
+            tokens = list(self._leases)
             self.context.send(self._group, ApplyCommand.of(["renew", tokens], reply_to=me))
             self._set_timer()
 
@@ -292,7 +293,8 @@ class SharedLock(_Holder):
 
     def release(self) -> None:
         """Release the lock. Raises Conflict if this object does not hold it, or its lease had ended."""
-        token, self.token = self.token, None
+        token = self.token
+        self.token = None
         if token is None:
             raise Conflict(f"{self.name} is not held by this object", hint="call acquire() first")
         self._let_go(token, True)

@@ -119,7 +119,9 @@ class SharedState:
     def restore(self, data: bytes) -> None:
         """See ReplicatedMachine."""
         found = _decode(data)
-        self._dictionaries, self._held, self._tokens = found.dictionaries, found.held, found.tokens
+        self._dictionaries = found.dictionaries
+        self._held = found.held
+        self._tokens = found.tokens
         self._queues = {name: deque(queue) for name, queue in found.queues.items()}
         self._locks = {held.name: token for token, held in self._held.items() if not held.attempt}
         self._expired_ms = 0
@@ -127,7 +129,8 @@ class SharedState:
 
     def take_changed(self) -> dict[str, None] | None:
         """Return the names that may have changed since the last call, or None if any name may have."""
-        changed, self._changed = self._changed, {}
+        changed = self._changed
+        self._changed = {}
         return changed
 
     def _note(self, name: str) -> None:

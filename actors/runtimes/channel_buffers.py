@@ -140,13 +140,15 @@ class ChannelBuffers:
         """Mark the end of the output. Only the first call counts."""
         with self._lock:
             if self.exit_code is None:
-                self.exit_code, self.problem = exit_code, problem
+                self.exit_code = exit_code
+                self.problem = problem
                 self._input.clear()
         self._tell()
 
     def _tell(self) -> None:
         with self._lock:
-            is_first, self._is_told = not self._is_told, True
+            is_first = not self._is_told
+            self._is_told = True
         if is_first:
             self._changed()
 

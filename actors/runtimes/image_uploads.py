@@ -91,7 +91,9 @@ class LayerStream:
         expected = self._upload.sent_layers[self._index]
         if f"sha256:{self._hash.hexdigest()}" != expected:
             raise EngineRefused(f"the uploaded data is not layer {expected}")
-        self._index, self._taken, self._hash = self._index + 1, 0, sha256()
+        self._index = self._index + 1
+        self._taken = 0
+        self._hash = sha256()
 
     def _inflate(self, part: bytes) -> Iterator[bytes]:
         """Decompress a part. It can expand a thousandfold, so only a little is decompressed at a time."""

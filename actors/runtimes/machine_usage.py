@@ -27,7 +27,8 @@ class MachineMeter:
     """`data` is Raftyard's data directory. CPU and memory are read from `proc`, which only Linux has."""
 
     def __init__(self, data: Path, proc: Path = Path("/proc")) -> None:
-        self._data, self._proc = data, proc
+        self._data = data
+        self._proc = proc
         self._last: _Ticks | None = None
 
     def measure(self, engine: tuple[Disk, ...] = ()) -> MachineUsage:

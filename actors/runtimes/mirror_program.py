@@ -94,7 +94,9 @@ class MirrorProgram:
             return None
         except OSError as error:
             raise EngineRefused(f"the program that copies the data has ended: {error}") from error
-        letter, self._letter, self._length = self._letter, b"", FRAME.size
+        letter = self._letter
+        self._letter = b""
+        self._length = FRAME.size
         if letter == b"!":
             raise EngineRefused(content.decode(errors="replace"))
         return letter, content

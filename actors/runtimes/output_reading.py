@@ -120,7 +120,8 @@ class _Reading:
             sources.append(self._read_present(replica, [run for run in ended if _ran_in(run, replica)]))
             ended = [run for run in ended if not _ran_in(run, replica)]
         running = sum(replica.state == "running" for replica in present)
-        self._page["replicas"], self._page["removed"] = running, len(present) - running + len(ended)
+        self._page["replicas"] = running
+        self._page["removed"] = len(present) - running + len(ended)
         merged = heapq.merge(*map(self._read_ended, ended), *sources, key=itemgetter("time_ns"))
         self._entries: Iterator[_Entry] = iter(merged)
 
@@ -131,8 +132,10 @@ class _Reading:
     def next_page(self) -> OutputPage:
         page = self._page
         pages = 1 if self._asked.reading else PAGES_AT_ONCE
-        lines, max_lines = page["lines"], pages * MAX_PAGE_LINES
-        characters_left, blocks_left = pages * MAX_PAGE_CHARACTERS, pages * MAX_PAGE_BLOCKS
+        lines = page["lines"]
+        max_lines = pages * MAX_PAGE_LINES
+        characters_left = pages * MAX_PAGE_CHARACTERS
+        blocks_left = pages * MAX_PAGE_BLOCKS
         for entry in self._entries:
             if "text" in entry:
                 lines.append(entry)
@@ -291,7 +294,11 @@ def _name_of(replica: ObservedReplica) -> str:
 
 
 def _as_entries(replica: ObservedReplica, lines: Block) -> list[_Entry]:
-    service, slot, task, node, name = replica.service, replica.slot, replica.key.task, replica.node, _name_of(replica)
+    service = replica.service
+    slot = replica.slot
+    task = replica.key.task
+    node = replica.node
+    name = _name_of(replica)
     return [
         {
             "time_ns": line.time_ns,

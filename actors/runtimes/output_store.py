@@ -83,7 +83,8 @@ class OutputStore:
         """Store the last lines of a replica that is about to be removed, and return them."""
         if not self._limits.days:
             return lines
-        last, now_ns = end_of(lines[-LINES:], self._limits.replica_mib * _MIB), self._wall_ns()
+        last = end_of(lines[-LINES:], self._limits.replica_mib * _MIB)
+        now_ns = self._wall_ns()
         data = zlib.compress(msgspec.json.encode(last), 1)
         row = {
             "cluster": seen.key.cluster,
@@ -169,7 +170,8 @@ class OutputStore:
 
     def read_lines(self, run: EndedRun) -> tuple[OutputLine, ...] | None:
         """Read the lines of a run. None if they are damaged, or were deleted since it was found."""
-        query, key = "SELECT lines FROM output WHERE cluster = ? AND task = ?", (run.replica.key.cluster, run.task)
+        query = "SELECT lines FROM output WHERE cluster = ? AND task = ?"
+        key = (run.replica.key.cluster, run.task)
         row = self._run(lambda database: database.execute(query, key).fetchone(), None)
         if row is None:
             return None

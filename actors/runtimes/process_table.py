@@ -93,7 +93,8 @@ def group_usage(groups: Collection[int]) -> dict[int, GroupUsage]:
     """Measure the usage of each process group, without its first process, the shim. The CPU time of processes that have
     ended counts towards their parents."""
     by_group: dict[int, GroupUsage] = {}
-    tick_s, page_mib = 1 / os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE") / 1024 / 1024
+    tick_s = 1 / os.sysconf("SC_CLK_TCK")
+    page_mib = os.sysconf("SC_PAGE_SIZE") / 1024 / 1024
     for pid, fields in _everything():
         group = int(fields[2])
         if group in groups and pid != group:

@@ -27,7 +27,9 @@ def network_name(wanted: DesiredReplica, name: str, network: Network) -> str:
 
 def slot_volume_name(wanted: DesiredReplica, path: str) -> str:
     """Return the name of the volume at this path, which is the same for every replica in the slot."""
-    cluster, number, slot = wanted.key.cluster, str(wanted.number), str(wanted.slot)
+    cluster = wanted.key.cluster
+    number = str(wanted.number)
+    slot = str(wanted.slot)
     return name_of_slot_volume((wanted.key.home, cluster, number, wanted.service, slot, path))
 
 

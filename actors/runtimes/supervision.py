@@ -58,7 +58,9 @@ class ControlSocket:
     in each round of a long silence. All methods raise OSError, which is Unresponsive after the daemon was ended."""
 
     def __init__(self, name: str, find_pid: Callable[[], int], report: Callable[[str], None]) -> None:
-        self._name, self._find_pid, self._report = name, find_pid, report
+        self._name = name
+        self._find_pid = find_pid
+        self._report = report
         self._socket: socket.socket
 
     def open(self, connect: Callable[[], socket.socket]) -> ControlSocket:
@@ -86,7 +88,8 @@ class ControlSocket:
         self._socket.close()
 
     def _wait_for(self, attempt: Callable[[], _Result]) -> _Result:
-        silence, pid = Silence(), 0
+        silence = Silence()
+        pid = 0
         while not silence.is_too_long():
             try:
                 return attempt()

@@ -25,7 +25,8 @@ def data_mounts(wanted: DesiredReplica) -> tuple[DataMount, ...]:
 
 def as_writer(wanted: DesiredReplica) -> VolumeWriter:
     """Describe a replica as it will be once it runs."""
-    name, mounts = f"{wanted.service}.{wanted.slot}", data_mounts(wanted)
+    name = f"{wanted.service}.{wanted.slot}"
+    mounts = data_mounts(wanted)
     return VolumeWriter(name=name, mounts=mounts, key=wanted.key, service=wanted.service, stack=wanted.stack)
 
 

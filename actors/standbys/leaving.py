@@ -12,7 +12,8 @@ def leaving_members(state: ClusterState, database: Database) -> list[int]:
     and the last member that an update has to replace. A user's switchover comes first."""
     if database.passed_over:
         return list(database.passed_over)
-    nodes, record = state.node_table(), state.service(database.service)
+    nodes = state.node_table()
+    record = state.service(database.service)
     assert record is not None
     tasks = state.desired_tasks(database.service)
     outdated = tasks.not_of_version(record.template)
@@ -25,7 +26,8 @@ def leaving_members(state: ClusterState, database: Database) -> list[int]:
 def next_to_move(state: ClusterState, database: Database) -> int | None:
     """Choose a standby whose host is no longer suitable, or is drained with its volumes, if another host has room for
     it."""
-    nodes, record = state.node_table(), state.service(database.service)
+    nodes = state.node_table()
+    record = state.service(database.service)
     assert record is not None
     unsuitable = ~nodes.suitable(record.spec)
     emptied = nodes.only([node.number for node in nodes.among(nodes.draining) if node.moves_volumes])

@@ -56,7 +56,8 @@ def find_update_delay(database: Condition) -> UpdateWaitsForStandbys | None:
 def why_drain_waits(database: Condition, node: str, drained: Collection[str]) -> str:
     """Say why the machine of a member cannot be rebooted yet. Empty if it can, or if that would never change, because
     all hosts of the database are among the `drained` nodes."""
-    name, primary = database.service, database.primary
+    name = database.service
+    primary = database.primary
     if database.is_confined_to(drained):
         return ""
     if primary is None:

@@ -16,7 +16,8 @@ class UpgradeWatch:
     """Both groups of an active upgrade at one moment. `postgres/19-upgrade-*.sh` explains the verbs."""
 
     def __init__(self, upgrade: Upgrade, watches: Mapping[str, Watch], now_ms: int) -> None:
-        self.upgrade, self._now_ms = upgrade, now_ms
+        self.upgrade = upgrade
+        self._now_ms = now_ms
         self.old, self.new = watches[upgrade.service], watches[upgrade.successor]
         self._sharing = "export" if upgrade.refuses_clients else "share"
         self.reports = {member: report for member in range(MEMBERS) if (report := self.new.report(member, now_ms))}

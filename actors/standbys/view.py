@@ -85,7 +85,8 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
 
     def survives(self, nodes: Collection[str]) -> bool:
         """Whether clients could commit after the failure of these nodes."""
-        primary, lost = self.primary, self.on(nodes)
+        primary = self.primary
+        lost = self.on(nodes)
         if primary is None or (self.founder is not None and self.members[self.founder] in lost):
             return False
         able = [member for member in self.members if member.activity in ("serving", "streaming") and member not in lost]
@@ -95,8 +96,10 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
 def condition_of(state: ClusterState, watch: Watch, now_ms: int, cluster_ms: int, silent: Collection[str]) -> Condition:
     """Assess a database. `now_ms` is on the clock of the watch, and `cluster_ms` on the cluster clock. `silent` are the
     nodes that do not respond, but are not down yet."""
-    database, group = watch.database, watch.database.group
-    tasks, obstacles = state.desired_tasks(database.service), state.member_obstacles(database.service)
+    database = watch.database
+    group = watch.database.group
+    tasks = state.desired_tasks(database.service)
+    obstacles = state.member_obstacles(database.service)
     by_member = {task.slot - 1: task for task in tasks}
     members = [_member(state, watch, i, by_member.get(i), obstacles.get(i), now_ms, silent) for i in range(MEMBERS)]
     primary = None if group.primary is None else watch.report(group.primary, now_ms)
@@ -131,8 +134,10 @@ def _member(
     now_ms: int,
     silent: Collection[str],
 ) -> Member:
-    table, database = state.node_table(), watch.database
-    engine, record = database.engines[member], state.service(database.service)
+    table = state.node_table()
+    database = watch.database
+    engine = database.engines[member]
+    record = state.service(database.service)
     if task is not None:
         candidates = [table.records[task.node]]
     elif engine is not None:

@@ -131,7 +131,8 @@ class Watch:
     def decision(self, now_ms: int, leaving: Collection[int], *, is_backed_up: bool) -> Decision | None:
         """Return the next entry for the log. `leaving` members should not be the primary. is_backed_up: a backup is
         reading the volume, for which the primary may be paused."""
-        group, primary = self.database.group, self.database.group.primary
+        group = self.database.group
+        primary = self.database.group.primary
         unwanted = [*leaving, *([] if self._avoided is None else [self._avoided])]
         if primary is not None:
             self._judge_primary(primary, now_ms, is_paused=is_backed_up)
@@ -153,7 +154,8 @@ class Watch:
         return None
 
     def _judge_primary(self, primary: int, now_ms: int, *, is_paused: bool) -> None:
-        self._led_ms, self._inability = now_ms, self._why_unable(primary, now_ms, is_paused=is_paused)
+        self._inability = self._why_unable(primary, now_ms, is_paused=is_paused)
+        self._led_ms = now_ms
         self._avoided = primary if self._inability or self._has_failed(primary, now_ms, is_paused=is_paused) else None
         is_reelected = self._unfit == primary and self._failures[primary][0] < self.database.group.epoch
         if is_reelected or self._unfit in self.streaming(now_ms):
@@ -163,7 +165,8 @@ class Watch:
         """Say why a running primary cannot commit. Empty unless the standbys could do without it."""
         if self._is_unreached(primary, now_ms, is_paused=is_paused):
             return "no standby can reach its primary"
-        epoch, own = self.database.group.epoch, self.report(primary, now_ms)
+        epoch = self.database.group.epoch
+        own = self.report(primary, now_ms)
         others = [self.report(member, now_ms, 2 * SILENT_MS) for member in range(MEMBERS) if member != primary]
         # A disk that hangs can also silence the driver, or Raftyard on that host.
         is_silent = self.report(primary, now_ms, 2 * SILENT_MS) is None and now_ms - self.since_ms >= SILENT_MS
@@ -260,7 +263,8 @@ class Watch:
 
     def orders(self, now_ms: int) -> dict[int, MemberOrder]:
         """Return the order for each member. A member that is missing keeps its last order."""
-        database, first = self.database, self._stops_first(now_ms)
+        database = self.database
+        first = self._stops_first(now_ms)
         address = "" if database.group.primary is None else database.address
         return {
             member: MemberOrder(

@@ -44,7 +44,8 @@ class Disk(msgspec.Struct, frozen=True, kw_only=True):
 def disk_of(path: Path | str) -> Disk | None:
     """Measure the disk of a directory. Returns None if the directory does not exist, or is not accessible."""
     try:
-        usage, device = shutil.disk_usage(path), os.stat(path).st_dev
+        usage = shutil.disk_usage(path)
+        device = os.stat(path).st_dev
     except OSError:
         return None
     # Blocks that are reserved for root are not free.

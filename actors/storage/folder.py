@@ -322,7 +322,8 @@ class DataFolder:
 
     def unlock(self) -> None:
         """Release the lock. It also ends with the process, however that ends."""
-        handle, self._lock = self._lock, None
+        handle = self._lock
+        self._lock = None
         if handle is not None:
             os.close(handle)
 

@@ -58,7 +58,8 @@ class MemoryStorage:
     def save(self, persist: Persist) -> None:
         if self._closed:
             self._check_open()
-        keep, held = persist.first_index - self._first_index, len(self._terms)
+        keep = persist.first_index - self._first_index
+        held = len(self._terms)
         if keep != held:
             self._truncate(keep)
         if persist.hard_state is not None:
@@ -85,7 +86,8 @@ class MemoryStorage:
         if not self._holds(snapshot.index, snapshot.term):
             self._terms, self._payloads = [], []
             self._first_index = snapshot.index + 1
-            self._base_term, self._membership = snapshot.term, snapshot.membership
+            self._base_term = snapshot.term
+            self._membership = snapshot.membership
             return
         forget = keep_from - self._first_index
         if forget <= 0:

@@ -214,7 +214,8 @@ class SqliteStorage:
 
     def save_snapshot(self, snapshot: Snapshot, keep_from: int) -> None:
         self._check_usable()
-        base, last = self._base, self._last_index
+        base = self._base
+        last = self._last_index
         with self._transaction() as database:
             self._put_snapshot(database, snapshot)
             if not self._holds(database, snapshot.index, snapshot.term):
@@ -318,7 +319,8 @@ class SqliteStorage:
 
     def _put_snapshot(self, database: sqlite3.Connection, snapshot: Snapshot) -> None:
         """Store a snapshot in place of any other."""
-        index, data = snapshot.index, snapshot.data
+        index = snapshot.index
+        data = snapshot.data
         starts = range(0, len(data), PIECE_BYTES)
         pieces = [data[at : at + PIECE_BYTES] for at in starts]
         if self._cipher is not None:
@@ -514,7 +516,8 @@ class SqliteStorage:
         if not self._key:
             return [payload for _, _, payload, _ in rows]
         assert self._cipher is not None
-        decrypt, key = self._cipher.decrypt, self._key
+        decrypt = self._cipher.decrypt
+        key = self._key
         return [
             decrypt(payload[1:], _HEAD.pack(index, term), key) if payload[:1] == _ENCRYPTED else payload
             for index, term, payload, _ in rows
@@ -584,8 +587,10 @@ def _may_pass(error: sqlite3.DatabaseError) -> bool:
 def _explain(path: Path, what: str, error: Exception) -> str:
     """Say what has failed, and what to do. SQLite reports a full disk as an I/O error if it cannot create its shared
     memory."""
-    text, disk = str(error), disk_of(path.parent)
-    failure, retry = f"{path} {what}: {error}", "the node retries automatically"
+    text = str(error)
+    disk = disk_of(path.parent)
+    failure = f"{path} {what}: {error}"
+    retry = "the node retries automatically"
     if "full" in text or (disk is not None and disk.total_mib and not disk.free_mib):
         return encode(StorageFull(error=failure, more=f" on the disk; {retry}"))
     if "locked" in text or "busy" in text:

@@ -44,8 +44,10 @@ class ClientTransport:
         disconnected: Callable[[str], None],
     ) -> None:
         self.counts: dict[str, int] = {}
-        self._keys, self._places = keys, places
-        self._deliver, self._disconnected = deliver, disconnected
+        self._keys = keys
+        self._places = places
+        self._deliver = deliver
+        self._disconnected = disconnected
         self._hello = f"X-Raftyard:{Hello(version('raftyard'))}".encode()
         self._problems: dict[str, str] = {}
         self._dealers: dict[str, Any] = {}
@@ -53,7 +55,8 @@ class ClientTransport:
         self._redial_at: dict[str, float] = {}
         """ZeroMQ does not try again after its key was refused, but the member may be upgraded."""
         self._context = zmq.Context()
-        self._orders, self._entrance = self._context.socket(zmq.PULL), self._context.socket(zmq.PUSH)
+        self._orders = self._context.socket(zmq.PULL)
+        self._entrance = self._context.socket(zmq.PUSH)
         self._orders.bind("inproc://orders")
         self._entrance.connect("inproc://orders")
         self._lock = Lock()
@@ -141,8 +144,10 @@ class ClientTransport:
         dealer.maxmsgsize = 2 * MAX_FRAME
         dealer.ipv6 = ":" in split(member)[0]
         dealer.immediate = True  # Otherwise, messages to a process that is down would arrive when it returns.
-        dealer.reconnect_ivl, dealer.connect_timeout = RECONNECT_MS, CONNECT_MS
-        dealer.heartbeat_ivl, dealer.heartbeat_timeout = HEARTBEAT_MS, SILENCE_MS
+        dealer.reconnect_ivl = RECONNECT_MS
+        dealer.connect_timeout = CONNECT_MS
+        dealer.heartbeat_ivl = HEARTBEAT_MS
+        dealer.heartbeat_timeout = SILENCE_MS
         dealer.curve_secretkey, dealer.curve_publickey = self._keys.private(CLIENT), self._keys.public(CLIENT)
         dealer.curve_serverkey = self._keys.public(member)
         dealer.setsockopt(zmq.METADATA, self._hello)

@@ -45,7 +45,8 @@ class HostTransport(ZeroMQ):
         self._copied = copied
         self._former = former
         self._workers: frozenset[str] = frozenset()
-        self._routes, self._rerouted = routes or Routes(), rerouted
+        self._routes = routes or Routes()
+        self._rerouted = rerouted
         self._deliver_to_actor = deliver
         self._lock = Lock()
         self._hosts = Hosts()
@@ -87,7 +88,8 @@ class HostTransport(ZeroMQ):
         return [host for host in self._hosts.all if host.id != self._own.id]
 
     def _list_peers(self) -> dict[str, Peer]:
-        peers, away = {}, self.problems()
+        peers = {}
+        away = self.problems()
         for host in self._others():
             key = host.key.encode()
             peers[host.id] = Peer(with_ip(host.address, self._routes.ip_of(host.address)), key)
@@ -104,7 +106,8 @@ class HostTransport(ZeroMQ):
 
     def _listen_publicly(self) -> None:
         """Also listen at the public address. A host in a private network does this once another host needs it."""
-        routes, own = self._routes, split(self._own.address)[0]
+        routes = self._routes
+        own = split(self._own.address)[0]
         others = [routes.ip_of(host.address) for host in self._others()] if remote_ip(own) and is_private(own) else []
         sources = [source_address(ip) for ip in others if _is_public(ip)]
         for ip in (routes.public, *filter(_is_public, sources)):

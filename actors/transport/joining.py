@@ -119,7 +119,9 @@ def ask_to_join(address: str, token: Token, host: HostRecord, within_s: float) -
     context = zmq.Context()
     try:
         dealer = context.socket(zmq.DEALER)
-        dealer.linger, dealer.immediate, dealer.maxmsgsize = 0, True, 1 << 20
+        dealer.linger = 0
+        dealer.immediate = True
+        dealer.maxmsgsize = 1 << 20
         dealer.reconnect_ivl = 100
         private = _private(token.secret)
         dealer.curve_secretkey, dealer.curve_publickey = private, zmq.curve_public(private)

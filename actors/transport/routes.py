@@ -48,7 +48,8 @@ class Routes:
 
     def guess(self, host: str, text: str) -> None:
         """Note that this host may have this IP address."""
-        ip, known = remote_ip(text), self._guesses.get(host)
+        ip = remote_ip(text)
+        known = self._guesses.get(host)
         if ip and known is not None and ip not in (*known, *[split(other)[0] for other in self._guesses]):
             self._guesses = self._guesses | {host: (ip, *known)[:MAX_GUESSES]}
 

@@ -27,9 +27,12 @@ class SecretTransport(ZeroMQ):
         disconnected: Callable[[str], None],
         listen: str | None = None,
     ) -> None:
-        self._name, self._keys = me, Keys(secret)
-        key, hello = self._keys.private(me), Hello(version("raftyard"))
-        others, client_key = self._peers_at(peers), self._keys.public(CLIENT)
+        self._name = me
+        self._keys = Keys(secret)
+        key = self._keys.private(me)
+        hello = Hello(version("raftyard"))
+        others = self._peers_at(peers)
+        client_key = self._keys.public(CLIENT)
         super().__init__(me, listen or me, key, others, places, deliver, disconnected, hello, client_key=client_key)
 
     def _peers_at(self, peers: tuple[str, ...]) -> Mapping[str, Peer]:

@@ -167,7 +167,8 @@ class ZeroMQ:
         # Twice the accepted size, so that a message that is too long can be counted. Beyond that, the connection is
         # closed.
         socket.maxmsgsize = 2 * MAX_FRAME
-        socket.heartbeat_ivl, socket.heartbeat_timeout = HEARTBEAT_MS, SILENCE_MS
+        socket.heartbeat_ivl = HEARTBEAT_MS
+        socket.heartbeat_timeout = SILENCE_MS
         socket.curve_secretkey, socket.curve_publickey = self._private, zmq.curve_public(self._private)
         return socket
 
@@ -218,7 +219,8 @@ class ZeroMQ:
         if name.startswith(FORMER):
             dealer.reconnect_ivl = FORMER_MS
         elif name.startswith(TRIAL):
-            dealer.reconnect_ivl, dealer.reconnect_ivl_max = REDIAL_MS, MAX_TRIAL_MS
+            dealer.reconnect_ivl = REDIAL_MS
+            dealer.reconnect_ivl_max = MAX_TRIAL_MS
         self._watch(dealer, CHANGES, name)
         dealer.connect(f"tcp://{peer.address}")
         return dealer
@@ -269,7 +271,8 @@ class ZeroMQ:
         if link is None:
             if not place.startswith(self._client_prefix):
                 return False
-            link, label = self._answers, place.removeprefix(self._client_prefix).encode() + b" "
+            link = self._answers
+            label = place.removeprefix(self._client_prefix).encode() + b" "
         try:
             frame = encode(to, message)
         except (Unreadable, msgspec.MsgspecError, TypeError, OverflowError, RecursionError) as error:
@@ -298,7 +301,8 @@ class ZeroMQ:
 
     def _receive(self) -> None:
         router = self._router
-        receive, senders = router.recv, dict[bytes, str]()
+        receive = router.recv
+        senders = dict[bytes, str]()
         while True:
             connection = receive()
             sender = senders.get(connection)
@@ -309,7 +313,8 @@ class ZeroMQ:
                 if len(senders) >= SENDERS:
                     senders.clear()
                 first = receive(copy=False)
-                sender, frame = self._sender(first), first.bytes
+                sender = self._sender(first)
+                frame = first.bytes
                 if sender == CLIENT:
                     sender = self._client_prefix + connection.hex()
                 senders[connection] = sender
@@ -476,9 +481,11 @@ class ZeroMQ:
     def _redial(self) -> None:
         """Connect again to peers that have rejected the key. ZeroMQ does not retry, but a peer may restart with another
         list."""
-        turned_away, self._turned_away = self._turned_away, {}
+        turned_away = self._turned_away
+        self._turned_away = {}
         for peer in [peer for peer in turned_away if peer in self._links]:
-            (socket, lock), address = self._links[peer], self._peers[peer].address
+            (socket, lock) = self._links[peer]
+            address = self._peers[peer].address
             with lock:
                 try:
                     socket.disconnect(f"tcp://{address}")

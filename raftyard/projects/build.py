@@ -55,7 +55,7 @@ def prepare_images(
             users.setdefault(with_tag(image), {})[name] = service
     if not users or not _runs_containers(client):
         return
-    built = tuple([name for name in all_built if build and name in services])
+    built = tuple(name for name in all_built if build and name in services)
     if built:
         _build(sources, document, stack, built, delivery.platform)
     keeps_builds = not (build or options.is_preview)
@@ -116,7 +116,8 @@ def _pin_image(service: dict[str, Any], id: str) -> None:
 
 def _build(sources: Sources, document: dict[str, Any], stack: str, services: tuple[str, ...], platform: str) -> None:
     """Build for the server's `platform`, if that is known, unless a service states another."""
-    compose, names = find_compose(), ", ".join(services)
+    compose = find_compose()
+    names = ", ".join(services)
     if compose is None:
         raise InvalidRequest(f"{sources.label}: Docker Compose is needed to build {names}; {installation_advice()}")
     compose = choose_compose(compose, sources, stack)

@@ -18,7 +18,8 @@ from .server_facts import describe_host
 def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> str:
     """Mark the services of a project that is being taken over. Returns why it cannot keep its networks, if it asks for
     something that needs ours."""
-    specs, stated = read_specs(stack, document), read_docker_networks(document)
+    specs = read_specs(stack, document)
+    stated = read_docker_networks(document)
     why = why_needs_our_networks({f"{stack}_{name}": spec for name, spec in specs.items()}) if stated is None else ""
     if not host.is_alone:
         why = "Docker's end at one host"

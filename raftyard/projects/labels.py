@@ -35,7 +35,8 @@ def _ask_compose(sources: Sources, stack: str) -> dict[str, dict[str, str]]:
                 continue
             with suppress(OSError, ValueError, subprocess.SubprocessError):
                 run = partial(_run, command, sources.environment())
-                options, resolved = copied.options(stack), ""
+                options = copied.options(stack)
+                resolved = ""
                 if _omits_env_files(version):
                     resolved = run([*options, "config"])
                     options = ["-p", project_name(stack), "-f", "-", "--profile", "*"]

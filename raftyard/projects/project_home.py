@@ -28,7 +28,8 @@ def load_with_project_home(
 ) -> tuple[Sources, Loaded]:
     """Load the files. If the project's mounts show that `~` has meant another home so far, it still does. Raises
     WrongFile."""
-    loaded, home = load_chosen(sources, stack, choice), sources.environment().get("HOME", "").rstrip("/")
+    loaded = load_chosen(sources, stack, choice)
+    home = sources.environment().get("HOME", "").rstrip("/")
     below_home = {
         (bind.service, bind.target): bind.source.removeprefix(home)
         for bind in binds_in(loaded.document)

@@ -31,7 +31,8 @@ def load_chosen(sources: Sources, stack: str, choice: ServiceChoice) -> Loaded:
     loaded = load(sources, stack)
     if any(name in loaded.document.get(INACTIVE, ()) for name in choice.names):
         loaded = load(sources._replace(profiles=("*",)), stack)  # A named service needs no --profile.
-    document, services = loaded.document, loaded.document["services"]
+    document = loaded.document
+    services = loaded.document["services"]
     for name in (*choice.names, *choice.replicas):
         if not isinstance(services.get(name), dict):
             raise WrongFile(f"{sources.label}: there is no service {name}; there are: {', '.join(map(str, services))}")

@@ -97,7 +97,9 @@ def find_lost_variables(
     for names, marked in _mark_variables(sources, stack, choice, empty):
         patterns = _by_field(marked or {})
         for text in texts:
-            before, now, pattern = text[2], after.get(text[:2], ""), patterns.get(text[:2], "")
+            before = text[2]
+            now = after.get(text[:2], "")
+            pattern = patterns.get(text[:2], "")
             numbers = variables_that_explain(pattern, before) or set(_find_lost(pattern, before, now, is_changed=True))
             if marked is None and has_only_lost_words(before, now):
                 numbers = set(range(len(names)))
@@ -160,9 +162,10 @@ def _mark_variables(
     sources: Sources, stack: str, choice: ServiceChoice, names: Sequence[str]
 ) -> Iterator[tuple[Sequence[str], dict[Place, str] | None]]:
     """Yield groups of variables, with the texts of the stack if they contain markers. None: that is not valid."""
-    texts, can_reread = None, "-" not in sources.files
+    texts = None
+    can_reread = "-" not in sources.files
     if can_reread:
-        markers = tuple([(name, make_marker(number)) for number, name in enumerate(names)])
+        markers = tuple((name, make_marker(number)) for number, name in enumerate(names))
         with suppress(WrongFile):
             loaded = load_chosen(sources._replace(variables=sources.variables + markers), stack, choice)
             texts = _read_texts(stack, loaded.document)

@@ -38,7 +38,9 @@ class Archiver(Actor):
 
     def __init__(self, system: Live, settings: Settings, runtime: Runtime) -> None:
         super().__init__()
-        self._live, self._settings, self._runtime = system, settings, runtime
+        self._live = system
+        self._settings = settings
+        self._runtime = runtime
         self._turn = Lock()
 
     def on_receive(self, message: Any) -> None:
@@ -84,7 +86,8 @@ class Archiver(Actor):
         def read_part(cluster: str, version: int, offset: int) -> Any:
             return self._live.ask(cluster_actor(cluster), CopyState(version=version, offset=offset), ANSWER_S)
 
-        settings, root = self._settings, self._settings.certificates_root
+        settings = self._settings
+        root = self._settings.certificates_root
         return ClusterArchive(
             raftyard=build_version(),
             rules=RULES,

@@ -99,8 +99,10 @@ class Assembly:
         self.host: HostProcess | None = None
         self.is_reachable = not is_loopback(settings.default_host)
         """Whether other machines can reach REST."""
-        self._advice, self._tell = advice, tell
-        self._has_ports, self._has_node_ports = has_ports, has_ports and settings.port != 0
+        self._advice = advice
+        self._tell = tell
+        self._has_ports = has_ports
+        self._has_node_ports = has_ports and settings.port != 0
         self._simulated = (simulated or SimulatedTime(randrange(2**32))) if settings.clock == "virtual" else None
         self._table = HostTable()
         with ExitStack() as self._cleanup:
@@ -196,7 +198,9 @@ class Assembly:
             raise CannotStart(f"{address}: {error.detail}; {error.hint}") from None
 
     def _start_actors(self) -> None:
-        system, settings, orchestrator = self.system, self.settings, self._orchestrator_settings()
+        system = self.system
+        settings = self.settings
+        orchestrator = self._orchestrator_settings()
         homes = find_homes(orchestrator)
         self.nodes = tuple(homes["0"].nodes.values())
         """The nodes of cluster 0 that ran here at the start."""
@@ -220,7 +224,9 @@ class Assembly:
             system.spawn(Archiver, ARCHIVER, system, given, runtime)
 
     def _orchestrator_settings(self) -> OrchestratorSettings:
-        settings, runtimes, is_live = self.settings, self.runtimes, self._simulated is None
+        settings = self.settings
+        runtimes = self.runtimes
+        is_live = self._simulated is None
         address = settings.default_host if self._table.own is None else split(self._table.own.address)[0]
         return OrchestratorSettings(
             nodes=settings.nodes if self.host is None else 1,
@@ -250,7 +256,8 @@ class Assembly:
 
     def _websites_with_dashboard(self) -> Websites | None:
         """Add the dashboard, whose port is only known by now."""
-        settings, websites = self.settings, self.runtimes.websites
+        settings = self.settings
+        websites = self.runtimes.websites
         if websites is None or not settings.dashboard_domain:
             return websites
         route = dashboard_route(settings.dashboard_domain, settings.default_host, settings.port)

@@ -149,7 +149,8 @@ class HostNetworks:
     def _free_range(self) -> str:
         if self._range != _DEFAULT_RANGES[0]:
             return self._range
-        routes, ranges = read_routes(), map(IPv4Network, _DEFAULT_RANGES)
+        routes = read_routes()
+        ranges = map(IPv4Network, _DEFAULT_RANGES)
         free = (str(range) for range in ranges if not overlapping(range, routes) and not self.find_host_in(range))
         return next(free, self._range)
 
@@ -165,14 +166,17 @@ class HostNetworks:
         self._system.send(cluster_actor("0"), ChangeAddresses(command=command))
 
     def place_of(self, network: str) -> NetworkPlace | None:
-        agreed, share, me = self._table.hosts.networks, self._share(), self._table.me
+        agreed = self._table.hosts.networks
+        share = self._share()
+        me = self._table.me
         if network in self._releasing:
             if network in self.known():  # Its number may already belong to another one.
                 self.release(network)
                 return None
             self._releasing.discard(network)
         self._release_former_engines()
-        key, at = self._public_key, self._address()
+        key = self._public_key
+        at = self._address()
         if share is None or network not in share.networks or (share.key, share.address) != (key, at):
             self._request(
                 ClaimAddresses(

@@ -51,7 +51,8 @@ class HostProcess:
         self._system = system
         self._own = own
         self.table = HostTable(own, file.hosts)
-        self.table.elsewhere, self.table.begun = file.elsewhere, file.begun
+        self.table.elsewhere = file.elsewhere
+        self.table.begun = file.begun
         self.table.routes = Routes(file.detours, public)
         self.table.secret = file.hosts.secret or new_secret()
         self._transport = HostTransport(
@@ -65,7 +66,8 @@ class HostProcess:
             self.table.routes,
             lambda: system.send(HOST, WriteFile(write=self.keep)),
         )
-        self.table.command, self.table.new_secret = self.command, new_secret
+        self.table.command = self.command
+        self.table.new_secret = new_secret
         self.table.problems = self._transport.problems
         self.table.knock = lambda host: knock_at_host(self.table, host)
         system.elsewhere = (*system.elsewhere, self._transport.send)
@@ -143,7 +145,8 @@ class HostProcess:
     def join(self, address: str, token: str) -> None:
         """Have the host at that address admit this one. Raises RaftyardError."""
         self.table.hosts = ask_to_join(address, Token.read(token), self._own, JOIN_S)
-        ip, key = remote_ip(resolve_host(address)), Token.read(token).key.decode()
+        ip = remote_ip(resolve_host(address))
+        key = Token.read(token).key.decode()
         for host in self.table.hosts.all:
             if ip and host.key == key and split(host.address)[1] == split(address)[1]:
                 self.table.routes.use(host.address, ip)

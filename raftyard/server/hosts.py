@@ -77,7 +77,7 @@ def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder
         tell(f"{error}; {data.path} already belongs to the cluster, and uses the addresses that it knows")
         return file
     moved = replace(known, address=order.address)
-    hosts = tuple([moved if host.id == known.id else host for host in file.hosts.all])
+    hosts = tuple(moved if host.id == known.id else host for host in file.hosts.all)
     return replace(file, hosts=replace(file.hosts, all=hosts))
 
 

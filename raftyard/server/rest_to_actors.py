@@ -286,10 +286,8 @@ def _wanted(request: NewCluster) -> tuple[AddNodeRequest, ...]:
                 )
         check_is_local(node, f"$.nodes[{i}]")
     return tuple(
-        [
-            AddNodeRequest(name=node.id, host=node.host, port=node.port, capacity=node.capacity or request.capacity)
-            for node in request.nodes
-        ]
+        AddNodeRequest(name=node.id, host=node.host, port=node.port, capacity=node.capacity or request.capacity)
+        for node in request.nodes
     )
 
 

@@ -136,7 +136,8 @@ def open_runtimes(settings: Settings, tell: Tell = log_notice) -> Iterator[Runti
 @contextmanager
 def _temporary_folder() -> Iterator[str]:
     """Create a folder that only this process removes. TemporaryDirectory would also do so in forked ones."""
-    folder, process = mkdtemp(prefix="raftyard-"), os.getpid()
+    folder = mkdtemp(prefix="raftyard-")
+    process = os.getpid()
     try:
         yield folder
     finally:
@@ -160,8 +161,10 @@ def _opened(settings: Settings, folder: Path, proxy: ProxyProcess) -> Runtimes:
     engine_disks: Callable[[], tuple[Disk, ...]] = tuple
     if "container" in settings.runtime:
         containers, node_engines = _container_engines(settings, folder, home, output)
-        engines["container"], proxy.gateway = containers, containers.gateway
-        replica_ports, engine_disks = containers.published_ports, containers.disk.look_without_asking
+        engines["container"] = containers
+        proxy.gateway = containers.gateway
+        replica_ports = containers.published_ports
+        engine_disks = containers.disk.look_without_asking
     if "process" in settings.runtime:
         from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 
@@ -183,7 +186,7 @@ def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | N
     host = settings.web_host or published_at(settings)
     # Browsers may resolve names below localhost to either address.
     hosts = tuple(
-        [address for address in (host, OTHER_FAMILY.get(host)) if address and (address == host or _is_own(address))]
+        address for address in (host, OTHER_FAMILY.get(host)) if address and (address == host or _is_own(address))
     )
     http_port, https_port = settings.web_ports
     addresses = WebAddresses(
@@ -241,7 +244,8 @@ def _container_engines(
         privileged=settings.allow_privileged,
         engine_socket=settings.allow_engine_socket,
     )
-    insecure, known = settings.allow_insecure_engines, dict[Identity, str]()
+    insecure = settings.allow_insecure_engines
+    known = dict[Identity, str]()
     # Engines only add the IPv6 addresses if none is named.
     host_ip = "" if published_at(settings) in ALL_ADDRESSES else published_at(settings)
 
@@ -381,7 +385,8 @@ def _ids_of_containers(settings: Settings, folder: Path) -> list[str]:
 def _end(runtime: Runtime) -> None:
     """Stop and remove all replicas of this installation. Raises EngineAway, EngineRefused."""
     ended: set[str] = set()
-    until, refusal = time.monotonic() + END_S, ""
+    until = time.monotonic() + END_S
+    refusal = ""
     while seen := runtime.list_replicas():
         if time.monotonic() > until:
             raise EngineRefused(refusal or f"{len(seen)} replicas did not stop")

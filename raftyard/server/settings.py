@@ -187,7 +187,7 @@ def _one_address(text: str) -> str:
 
 
 def _domain_names(text: str) -> tuple[str, ...]:
-    names = tuple([name.strip().lower() for name in text.split(",")])
+    names = tuple(name.strip().lower() for name in text.split(","))
     if not all(_DOMAIN_NAME.fullmatch(name) for name in names):
         raise ValueError("expected domain names without https:// and port, separated by commas")
     return names
@@ -261,7 +261,7 @@ def _runtime(text: str) -> tuple[Kind, ...]:
         return ()
     if not set(named) <= set(kinds):
         raise ValueError("expected simulated, container, process, or container,process")
-    return tuple([kind for kind in kinds if kind in named])
+    return tuple(kind for kind in kinds if kind in named)
 
 
 def _engines(text: str) -> tuple[tuple[str, str], ...]:
@@ -275,7 +275,7 @@ def _engines(text: str) -> tuple[tuple[str, str], ...]:
 
 
 def _directories(text: str) -> tuple[str, ...]:
-    found = tuple([os.path.expanduser(directory) for directory in text.split(os.pathsep) if directory])
+    found = tuple(os.path.expanduser(directory) for directory in text.split(os.pathsep) if directory)
     if not all(os.path.isabs(directory) for directory in found):
         raise ValueError(f"expected absolute paths of directories, separated by {os.pathsep}")
     return found

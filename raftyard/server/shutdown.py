@@ -42,7 +42,8 @@ def has_pools(engine: Runtime | None) -> bool:
 
 def hand_over_stacks(system: Live) -> None:
     """Block until other hosts have the stacks of this one, or cannot get them in time."""
-    done, until_s = Event(), time.monotonic() + MAX_SHUTDOWN_S
+    done = Event()
+    until_s = time.monotonic() + MAX_SHUTDOWN_S
     while not done.is_set() and time.monotonic() < until_s:
         system.send(engine_actor("container"), MachineStops(then=done.set))  # Again, in case the actor has restarted.
         done.wait(_AGAIN_S)

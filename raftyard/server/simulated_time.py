@@ -137,7 +137,8 @@ class SimulatedTime:
         before = monotonic()
         while not self._is_over.wait(TURN_S):
             now = monotonic()
-            passed_ns, before = int(1e9 * self._speed * (now - before)), now
+            passed_ns = int(1e9 * self._speed * (now - before))
+            before = now
             with self._lock:
                 end = self._system.now_ns + passed_ns
                 # If this machine cannot reach the speed, time passes as fast as it can.

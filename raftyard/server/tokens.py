@@ -58,7 +58,8 @@ def findable_token(token: str, data: Path | None, port: int) -> Iterator[None]:
 
     Only the server that listens on the port may enter it: otherwise, clients of that server would lose its token.
     """
-    known, process = _by_port(os.environ, port), os.getpid()
+    known = _by_port(os.environ, port)
+    process = os.getpid()
     try:
         _written(known, token)
     except TokenNotStored:

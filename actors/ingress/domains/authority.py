@@ -71,7 +71,8 @@ def new_authority(now_s: float) -> str:
 
 def issue(authority: str, domain: str, now_s: float) -> str:
     """Issue a certificate for a domain, with a new key."""
-    issuer, issuer_key = x509.load_pem_x509_certificate(authority.encode()), _key_in(authority)
+    issuer = x509.load_pem_x509_certificate(authority.encode())
+    issuer_key = _key_in(authority)
     key = ec.generate_private_key(ec.SECP256R1())
     # A common name has at most 64 characters. Clients only read the alternative name, which is complete.
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, domain[:64])])

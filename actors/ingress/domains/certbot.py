@@ -43,7 +43,8 @@ class Certbot:
 
     def __init__(self, data: Path, authority: str, root: Path | None = None) -> None:
         self._folder = data.resolve() / FOLDER / "certbot"
-        self._authority, self._root = authority, root
+        self._authority = authority
+        self._root = root
         self._mark = f"{_FROM}{authority}\n"
         self._has_changed = has_used_another(self._folder, authority)
         self._local = LocalIssuer()
@@ -61,7 +62,8 @@ class Certbot:
 
     def obtain(self, domains: Collection[str], known: Sequence[CertificateRecord], now_s: float) -> Obtained:
         """Obtain certificates for one domain at a time. Domains that still lack one are reported as problems."""
-        now_ms, public = int(now_s * 1000), [name for name in domains if not is_private(name)]
+        now_ms = int(now_s * 1000)
+        public = [name for name in domains if not is_private(name)]
         untrusted = [name for name in public if lacks_trust(name, known, now_ms)]
         found, problems, _ = self._local.obtain([*filter(is_private, domains), *untrusted], known, now_s)
         foreign = {record.digest for record in known if record.source == "acme" and self._is_foreign(record)}

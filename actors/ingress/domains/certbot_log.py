@@ -37,7 +37,8 @@ class _Problem(msgspec.Struct):
 def read_refusal(log: Path) -> Refusal | None:
     """Return the last response in a log if it is an error of the authority, and otherwise None."""
     try:
-        text, written_s = log.read_bytes()[-_MAX_BYTES:].decode(errors="replace"), log.stat().st_mtime
+        text = log.read_bytes()[-_MAX_BYTES:].decode(errors="replace")
+        written_s = log.stat().st_mtime
     except OSError:
         return None
     _, is_found, rest = text.replace("\r\n", "\n").rpartition(_RESPONSE)

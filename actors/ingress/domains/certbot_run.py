@@ -93,7 +93,8 @@ class CertbotRun:
     def __init__(
         self, program: str, folder: Path, authority: str, root: Path | None, domain: str, options: list[str]
     ) -> None:
-        self.domain, self._folder = domain, folder
+        self.domain = domain
+        self._folder = folder
         self._clear()
         (folder / "cli.ini").write_text(_SETTINGS.format(authority=authority, folder=folder), encoding="utf-8")
         command = [*_command(program), "certonly", "--config", str(folder / "cli.ini"), *options]
@@ -144,7 +145,8 @@ class CertbotRun:
 
 def has_used_another(folder: Path, authority: str) -> bool:
     """Check whether certbot has an account with any other authority."""
-    accounts, url = folder / "config" / "accounts", urlsplit(authority)
+    accounts = folder / "config" / "accounts"
+    url = urlsplit(authority)
     own = accounts / f"{url.netloc}{url.path}"
     return any(file.parent.parent != own for file in accounts.rglob("regr.json"))
 

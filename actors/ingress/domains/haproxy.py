@@ -258,7 +258,8 @@ class HAProxy:
         """Start HAProxy, leaving out any certificates that keep it from starting. Returns why it refused them."""
         for domain, pem in certificates.items():
             self._write(_file_of(domain), pem)
-        before, refused = self._read(CERTIFICATES), dict[str, str]()
+        before = self._read(CERTIFICATES)
+        refused = dict[str, str]()
         while True:
             accepted = [domain for domain in certificates if domain not in refused]
             self._write_list(map(_line_of, accepted))
@@ -285,7 +286,8 @@ class HAProxy:
         program = shutil.which("haproxy", path=os.pathsep.join((os.environ.get("PATH", ""), *_PLACES)))
         if program is None:
             raise WebServerAway("HAProxy is not installed; apt-get install haproxy", lacks="haproxy")
-        control, before = control_of(config), control_of(self._read(_CONFIG))
+        control = control_of(config)
+        before = control_of(self._read(_CONFIG))
         # Without the shared cache, large buffers go back to the system between requests, which costs a tenth more time.
         command = [program, "-db", "-dMglobal", "-f", _NEXT]
         if old_pid := self.pid():

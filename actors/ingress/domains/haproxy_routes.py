@@ -72,7 +72,8 @@ def map_of(routes: Iterable[Route]) -> str:
 
 
 def _lines(route: Route) -> Iterator[str]:
-    address, backend = f"{route.host}|{route.port}", backend_of(route)
+    address = f"{route.host}|{route.port}"
+    backend = backend_of(route)
     value = f"{address}|{backend}" if is_plain(route) else f"|0|{backend}|{address}"
     if route.owner:
         value += f"|||{route.owner}" if is_plain(route) else f"|{route.owner}"

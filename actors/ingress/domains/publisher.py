@@ -130,8 +130,10 @@ class DomainPublisher(Actor):
         super().__init__()
         self._server = settings.server
         self._readiness = ReadinessWatch(settings.server, hosts or HostTable(), settings.ask_lost_hosts)
-        self._settings, self._taken_ports = settings, settings.taken_ports
-        self._dashboard, self._dashboard_problem = settings.dashboard_domain, ""
+        self._settings = settings
+        self._taken_ports = settings.taken_ports
+        self._dashboard = settings.dashboard_domain
+        self._dashboard_problem = ""
         self._claims: dict[str, tuple[PortClaim, ...]] = {}
         self._watch_at_s = 0.0
         self._port_owner: PortOwner | None = None
@@ -154,8 +156,10 @@ class DomainPublisher(Actor):
         self._tried: tuple[Route, ...] = ()
         self._outdated: tuple[str, ...] | None = None
         """The domains that are not served as they should be, if the reason is that the disk takes no writes."""
-        self._away, self._backoff = "", _BACKOFF
-        """Why the web server did not serve them, and when it is asked again."""
+        self._away = ""
+        """Why the web server did not serve the routes. Empty if it did."""
+        self._backoff = _BACKOFF
+        """When it is asked again."""
         self._is_broken = False
         """Whether the reason is a fault of the web server itself."""
         self._before: dict[tuple[str, str], Route] = {}
@@ -205,7 +209,9 @@ class DomainPublisher(Actor):
             case RecordsPending() if self._issuer.port:
                 self._records_due_s |= dict.fromkeys(message.domains, self.context.now() + _RECORDS_S)
             case HostLeft():
-                self._certificates, self._sites, self._served = None, {}, ()
+                self._certificates = None
+                self._sites = {}
+                self._served = ()
                 with suppress(OSError):  # It has ended, and only its files remain.
                     self._server.serve((), {})
                     self._note_serving(())
@@ -259,7 +265,8 @@ class DomainPublisher(Actor):
         self._timer = self.context.after(delay_s, _Poll())
 
     def _poll(self) -> None:
-        routes, known = self._routes(), self._certificates
+        routes = self._routes()
+        known = self._certificates
         if known is None or not (routes or self._served or self._tried):
             if self._served:
                 self._poll_after(_POLL_S)  # The health URL needs no leader.
@@ -286,18 +293,25 @@ class DomainPublisher(Actor):
             self._rests_until_ns = self.context.now_ns() + ns_from_s(_RESTS_S)
 
     def _serve(self, routes: tuple[Route, ...], domains: tuple[str, ...], known: KnownCertificates) -> None:
-        self._tried, self._away, self._is_broken, self._outdated = routes, "", False, None
+        self._tried = routes
+        self._away = ""
+        self._is_broken = False
+        self._outdated = None
         try:
             self._check_ports(routes)
             proof = self._proof(known.issuer) if routes else ()
             self._serve_with_certificates((*proof, *routes), domains, known.certificates)
-            self._served, self._served_sites, self._backoff = routes, dict(self._sites), _BACKOFF
+            self._served = routes
+            self._served_sites = dict(self._sites)
+            self._backoff = _BACKOFF
             self._note_serving(routes)
             authority = next((record for record in known.certificates if record.source == "authority"), None)
             if authority is not None:
                 self._server.publish_authority(without_key(authority.pem))
         except WebServerAway as error:
-            self._away, self._lacks, self._is_broken = str(error), error.lacks, isinstance(error, WebServerBroken)
+            self._away = str(error)
+            self._lacks = error.lacks
+            self._is_broken = isinstance(error, WebServerBroken)
             self._backoff = _BACKOFF if error.lacks else self._backoff.failed(self.context.now_ns())
         except OSError as error:
             self._away, self._outdated = _unwritable(error), self._find_outdated(routes)
@@ -315,7 +329,8 @@ class DomainPublisher(Actor):
             self._before = {}
         found: dict[tuple[str, str], Route] = {}
         self._owners = {}
-        last_ports, self._site_ports = self._site_ports, {}
+        last_ports = self._site_ports
+        self._site_ports = {}
         strict: set[tuple[str, str]] = set()
         for cluster, sites in sorted(self._sites.items()):
             sites = (*sites, *inherited_sites(sites))
@@ -381,7 +396,8 @@ class DomainPublisher(Actor):
         claimant = self._find_claimant(self._claims)
         if self._taken_ports is None:
             return claimant
-        now_s, proxy_ports = self.context.now(), self._ports.values()
+        now_s = self.context.now()
+        proxy_ports = self._ports.values()
         return self._taken_ports.find_owner(now_s, claimant, self._sites, proxy_ports, is_idle=is_idle)
 
     def _find_next_owner(self, asked: FindPortOwner) -> PortOwner | None:
@@ -389,7 +405,8 @@ class DomainPublisher(Actor):
             return None
         present = self._claims.get(asked.cluster, ())
         staying = [claim for claim in present if claim.stack != asked.stack or claim.service in asked.keeps]
-        claimant, owner = self._find_claimant(self._claims | {asked.cluster: (*staying, *asked.claims)}), None
+        claimant = self._find_claimant(self._claims | {asked.cluster: (*staying, *asked.claims)})
+        owner = None
         with suppress(OSError):
             owner = self._find_owner()
         is_replaced = owner is not None and (owner.cluster, owner.stack) == (asked.cluster, asked.stack)
@@ -442,7 +459,8 @@ class DomainPublisher(Actor):
     def _obtain(self, domains: tuple[str, ...], known: tuple[CertificateRecord, ...]) -> dict[str, str]:
         """Have missing certificates added to the log, and unneeded ones removed. Returns the reason for each domain
         that has no certificate."""
-        now_ns, now_s = self.context.now_ns(), self.context.wall_ns() / NS_PER_S
+        now_ns = self.context.now_ns()
+        now_s = self.context.wall_ns() / NS_PER_S
         self._send_again(domains, known, now_ns)
         awaited = [name for name in domains if self._issuer.port and lacks_trust(name, known, int(now_s * 1000))]
         if "" in self._unstored:
@@ -514,10 +532,12 @@ class DomainPublisher(Actor):
 
     def _report(self, problems: dict[str, str]) -> None:
         """Emit an event for each domain whose problem has changed."""
-        self._dashboard_problem, problems = problems.get(self._dashboard, ""), problems | {self._dashboard: _RESERVED}
+        self._dashboard_problem = problems.get(self._dashboard, "")
+        problems = problems | {self._dashboard: _RESERVED}
         for cluster, sites in self._sites.items():
             for site in sites:
-                name, problem = f"{site.domain}{site.path}", problems.get(site.domain, "")
+                name = f"{site.domain}{site.path}"
+                problem = problems.get(site.domain, "")
                 if self._problems.get(name) != problem:
                     self._problems[name] = problem
                     if problem == PENDING:

@@ -24,7 +24,9 @@ class ReadinessWatch:
     """Part of the DomainPublisher, which sets `drained`."""
 
     def __init__(self, server: WebServer, hosts: HostTable, ask_lost_hosts: AskLostHosts | None) -> None:
-        self._server, self._hosts, self._ask_lost_hosts = server, hosts, ask_lost_hosts
+        self._server = server
+        self._hosts = hosts
+        self._ask_lost_hosts = ask_lost_hosts
         self.drained: tuple[str, ...] | None = None
         """The IDs of drained hosts. None until there has been a leader."""
         self._pulse: int | None = None
@@ -45,7 +47,8 @@ class ReadinessWatch:
         """Tell the web server what to answer. What is not known yet after a restart stays as it was."""
         if not routes:
             return
-        before, table = self._server.readiness(), self._hosts
+        before = self._server.readiness()
+        table = self._hosts
         connected = table.connected
         basis = routes, before, table.hosts, connected, table.conditions, self.drained, self._pulse, self._served_here
         if basis == self._settled_basis:
@@ -80,11 +83,14 @@ class ReadinessWatch:
 
     def _find_lost_hosts(self, now_s: float, *, has_majority: bool) -> None:
         if has_majority or self._ask_lost_hosts is None:
-            self._lost, self._ask_at_s = (), None
+            self._lost = ()
+            self._ask_at_s = None
         elif self._ask_at_s is None:
             self._ask_at_s = now_s + ASK_LOST_S
         elif now_s >= self._ask_at_s:
-            table, away = self._hosts, self._hosts.problems()
+            table = self._hosts
+            away = self._hosts.problems()
             lost = [host.address for host in table.hosts.all if host.id in away]
             gates = [(ip, gate_port(split(address)[1])) for address in lost for ip in table.routes.all_ips_of(address)]
-            self._lost, self._ask_at_s = self._ask_lost_hosts(gates), now_s + ASK_LOST_S
+            self._lost = self._ask_lost_hosts(gates)
+            self._ask_at_s = now_s + ASK_LOST_S

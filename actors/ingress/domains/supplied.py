@@ -39,7 +39,9 @@ class WrongCertificate(ValueError):
 
     def __init__(self, field: str, reason: str, hint: str) -> None:
         super().__init__(reason)
-        self.field, self.reason, self.hint = field, reason, hint
+        self.field = field
+        self.reason = reason
+        self.hint = hint
 
 
 def read_own(certificate: str, key: str, now_s: float) -> CertificateRecord:
@@ -58,7 +60,8 @@ def read_own(certificate: str, key: str, now_s: float) -> CertificateRecord:
 def servable(certificate: str, key: str) -> str:
     """Return the certificate, its chain and its key as PEM, from texts that contain them in any order and layout.
     Raises WrongCertificate."""
-    given, private = _certificates_in(certificate), _key_in(key)
+    given = _certificates_in(certificate)
+    private = _key_in(key)
     try:
         chain = _chain_of(private, given)
         _check_purpose(chain[0])

@@ -62,7 +62,8 @@ class TakenPorts:
     `replica_ports` returns the ports that the engine publishes for replicas. Methods raise OSError."""
 
     def __init__(self, marker: Path, addresses: WebAddresses, replica_ports: Callable[[], Collection[int]]) -> None:
-        self._marker, self._own_marker = marker, marker.with_name("web-ports-used")
+        self._marker = marker
+        self._own_marker = marker.with_name("web-ports-used")
         self._release = f"`sudo rm {quote(str(marker))}`"
         self._addresses = addresses
         self._replica_ports = replica_ports
@@ -86,7 +87,9 @@ class TakenPorts:
     ) -> PortOwner | None:
         """Find and record who has the ports, while the web server does not run. `claimant` is the service that
         publishes one. While `is_idle`, nothing depends on the answer."""
-        taken, taken_since_s, self._taken_since_s = self._find_taken(), self._taken_since_s, None
+        taken = self._find_taken()
+        taken_since_s = self._taken_since_s
+        self._taken_since_s = None
         was_ours = self._own_marker.exists()
         if taken is None and was_ours:
             return None
@@ -103,7 +106,8 @@ class TakenPorts:
         return PortOwner(port=taken, problem=f"port {taken} is in use by another program; {advice}")
 
     def _recall_owner(self, now_s: float, sites: Sites) -> PortOwner | None:
-        recorded, port = self._read_marker(), self._addresses.http_port
+        recorded = self._read_marker()
+        port = self._addresses.http_port
         if recorded is None:
             return None
         cluster, _, stack = recorded.partition(" ")
@@ -122,7 +126,8 @@ class TakenPorts:
         return PortOwner(port=port, problem=problem, cluster=cluster, stack=stack, is_away=True)
 
     def _find_taken(self) -> int | None:
-        ports, hosts = (self._addresses.http_port, self._addresses.https_port), self._addresses.hosts
+        ports = (self._addresses.http_port, self._addresses.https_port)
+        hosts = self._addresses.hosts
         return next((port for port in ports for host in hosts if _bind_error(host, port) == errno.EADDRINUSE), None)
 
     def _read_marker(self) -> str | None:

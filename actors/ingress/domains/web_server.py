@@ -107,7 +107,8 @@ class SimulatedWebServer(SimulatedDaemon):
                 [route for route in routes if (route.domain, route.path, route.settings, route.is_strict) in known]
             )
             raise error
-        self.routes, self.certificates = routes, certificates
+        self.routes = routes
+        self.certificates = certificates
         return {}
 
     def readiness(self) -> Readiness:
@@ -127,4 +128,6 @@ class SimulatedWebServer(SimulatedDaemon):
 
     def kill(self) -> None:
         super().kill()
-        self.routes, self.certificates, self._readiness = (), {}, Readiness()
+        self.routes = ()
+        self.certificates = {}
+        self._readiness = Readiness()

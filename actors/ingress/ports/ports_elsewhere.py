@@ -112,7 +112,8 @@ class PortsElsewhere:
         leading = [port for port in awake if port.is_served and port.rank == ranks[port_key(port)]]
         current = {port_key(port) for port in leading if not port.is_outdated}
         replaced = current & {port_key(port) for port in _ports_of(own) if port.is_outdated}
-        gates, numbers = _gates(offers.values(), ranks, current), agreed_numbers([own, *offers.values()])
+        gates = _gates(offers.values(), ranks, current)
+        numbers = agreed_numbers([own, *offers.values()])
         return tuple(
             msgspec.structs.replace(
                 port,

@@ -174,7 +174,8 @@ class SimulatedProxy(SimulatedDaemon):
 
     def serve(self, ports: tuple[PublishedPort, ...], is_complete: bool, notes: str = "") -> ProxyState:
         self._reach()
-        self.notes, self._has_ended = notes, False
+        self.notes = notes
+        self._has_ended = False
         if is_complete:
             self.served = {}
         self.served |= {port_key(port): () if port.is_withheld else port.backends for port in ports}
@@ -207,7 +208,10 @@ class SimulatedProxy(SimulatedDaemon):
 
     def kill(self) -> None:
         super().kill()
-        self.served, self.elsewhere, self.notes, self._has_ended = {}, {}, None, True
+        self.served = {}
+        self.elsewhere = {}
+        self.notes = None
+        self._has_ended = True
 
     def _reach(self) -> None:
         if fault := self._find_fault():

@@ -100,7 +100,8 @@ class ProxyProcess:
             certificate, self._private_key = call_without_loading("cryptography", new_certificate)
         else:
             certificate = self._wanted_gate.certificate
-        self._wanted_gate, self._admitted = Gate(host=host, port=port, key=key, certificate=certificate), hosts
+        self._wanted_gate = Gate(host=host, port=port, key=key, certificate=certificate)
+        self._admitted = hosts
 
     def recall(self) -> str | None:
         """See Proxy.recall. The key stays too, because hosts whose server is down would not learn a new one."""
@@ -110,7 +111,9 @@ class ProxyProcess:
             memo = msgspec.json.decode(self._ask({"ask": "recall"}).get("memo", ""), type=_Memo)
         except msgspec.DecodeError:
             return ""
-        self._wanted_gate, self._private_key, self._admitted = memo.gate, memo.private_key, memo.admitted
+        self._wanted_gate = memo.gate
+        self._private_key = memo.private_key
+        self._admitted = memo.admitted
         self.routes = memo.routes
         return memo.notes
 
@@ -121,7 +124,8 @@ class ProxyProcess:
             return ProxyState()
         if is_complete and ports and self._is_outdated():
             self._replace(ports)
-        self._ports, self._is_complete = ports, is_complete
+        self._ports = ports
+        self._is_complete = is_complete
         answer = self._serve(ports, is_complete)
         agreed = {port_key(port) for port in ports if port.number}
         if self._numbers.forget_taken([status for status in self._statuses if port_key(status) not in agreed]):
@@ -192,7 +196,8 @@ class ProxyProcess:
                 "memo": msgspec.json.encode(memo).decode(),
             }
         )
-        self._gate, self._pulse = None, answer.get("pulse", 0)
+        self._gate = None
+        self._pulse = answer.get("pulse", 0)
         siv_problem = answer.get("siv_problem")
         self.cipher_fault = f"AES-SIV cannot be loaded: {siv_problem}" if siv_problem and forwards_datagrams else ""
         if answer["gate"] and gate is not None:
@@ -291,7 +296,8 @@ class ProxyProcess:
             # Nothing is published any more, so the process is not needed.
             self._ask({"ask": "end"})
             self.close()
-            self._gate, self._pulse = None, 0
+            self._gate = None
+            self._pulse = 0
         return ProxyState(ports=self._statuses, leaving=leaving, gate=self._gate, pulse=self._pulse)
 
     # -- the process --------------------------------------------------------------------------------------------------
@@ -508,7 +514,8 @@ def _find_packages() -> list[str]:
 
 
 def _name(port: PublishedPort | PortStatus) -> str:
-    target, protocol = port.port.target, port.port.protocol
+    target = port.port.target
+    protocol = port.port.protocol
     return f"{port.cluster}/{port.service}/{port.port.host_ip}:{target}/{protocol}"
 
 

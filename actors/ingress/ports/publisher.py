@@ -205,7 +205,8 @@ class PortPublisher(Actor):
         except msgspec.DecodeError:
             self._untouched_until_ns = self.context.now_ns() + ns_from_s(_UNTOUCHED_S)
             return
-        self._own_before, self._withheld_before = notes.own, notes.withheld
+        self._own_before = notes.own
+        self._withheld_before = notes.withheld
         for host, offer in notes.offers.items():
             self._elsewhere.hear(host, offer, self.context.now_ns())
 
@@ -259,7 +260,8 @@ class PortPublisher(Actor):
             self.context.send(self.context.name, _Tell())
 
     def _tell(self) -> None:
-        self._is_queued, self._changed_s = False, self.context.now()
+        self._is_queued = False
+        self._changed_s = self.context.now()
         self._served = ports, is_complete, others = self._wanted()
         own = self._own()
         if self._requests.reuses_address(own):
@@ -313,7 +315,8 @@ class PortPublisher(Actor):
         if self._hosts is None:
             return mark_withheld(self._own(), self._withheld()), is_complete, ()
         # Hosts that share an address share its ports, too, so one with replicas serves them itself.
-        elsewhere, now_ns = _others(self._hosts, is_neighbor=False), self.context.now_ns()
+        elsewhere = _others(self._hosts, is_neighbor=False)
+        now_ns = self.context.now_ns()
         is_complete = is_complete and (self._elsewhere.has_heard(elsewhere) or now_ns >= self._knows_at_ns)
         own = self._own()
         offer = self._own_offer()
@@ -377,7 +380,8 @@ class PortPublisher(Actor):
             return
         is_quiet = self._read_traffic() and not self._requests.has_news
         has_others = self._hosts is not None and bool(self._hosts.others)
-        self._judged_s, self._clients = now_s, self._requests.report(now_s, with_visits=has_others)
+        self._clients = self._requests.report(now_s, with_visits=has_others)
+        self._judged_s = now_s
         if is_quiet and not (self._clients.failing or self._state.leaving):
             self._rests_until_ns = self.context.now_ns() + ns_from_s(_RESTS_S)
 
@@ -411,7 +415,8 @@ class PortPublisher(Actor):
     def _answer(self, state: ProxyState) -> None:
         """Tell each engine about its own ports. The first engine also reports which ports of other hosts cannot be
         opened here."""
-        self._state, self._rests_until_ns = state, 0
+        self._state = state
+        self._rests_until_ns = 0
         self._judge_ports()
         own = {port_key(port): port.backends for port in self._own()}
         if self.context.is_alive(DOMAIN_PUBLISHER):

@@ -48,7 +48,8 @@ class PathHistories:
         self._due_s = 0.0
 
     def set_replicas(self, ports: Iterable[PublishedPort]) -> None:
-        before, self._known = self._known, {}
+        before = self._known
+        self._known = {}
         for port in ports:
             templates = {backend: template for backend, _, template in port.versions}
             for backend, name in port.names:
@@ -67,7 +68,8 @@ class PathHistories:
         if now_s >= self._due_s:
             self._forget_before(now_s - OLDEST_S)
             summaries = [_sum_up(self._known[replica], history) for replica, history in self._histories.items()]
-            self._report, self._due_s = tuple(summaries), now_s + REPORT_S
+            self._report = tuple(summaries)
+            self._due_s = now_s + REPORT_S
         return self._report
 
     def _forget_before(self, oldest_s: float) -> None:

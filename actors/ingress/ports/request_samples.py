@@ -98,7 +98,8 @@ class RequestSamples:
 
     def record(self, traffic: Mapping[PortKey, dict[str, Any]], now_s: float) -> None:
         """Take samples from an answer of `Proxy.traffic`, and remove its counts by replica."""
-        before, self._totals = self._totals, {}
+        before = self._totals
+        self._totals = {}
         for key, view in traffic.items():
             self._record_replicas(key, view, now_s)
             totals = _Totals(sum(view.get("answers", {}).values()), view.get("unserved", 0), view.get("refused", 0))
@@ -115,7 +116,9 @@ class RequestSamples:
     def report(self, now_s: float, *, with_visits: bool) -> ClientReport:
         """Judge all ports, and say what else has happened since the last report."""
         failing = [port for key in self._totals if (port := self._judge_port(key, now_s)) is not None]
-        refusing, self._refusing, self.has_news = tuple(self._refusing), {}, False
+        refusing = tuple(self._refusing)
+        self._refusing = {}
+        self.has_news = False
         visits = self._count_visits(now_s) if with_visits else ()
         replicas = self._paths.report(now_s)
         return ClientReport(failing=tuple(failing), refusing=refusing, visits=visits, replicas=replicas)
@@ -161,7 +164,8 @@ class RequestSamples:
         recent = {version: history for version, history in histories.items() if now_s - history[-1][0] < OLDEST_S}
         if not recent and key not in self._unserved:
             return None
-        samples, previous = _with_ages([self._unserved.get(key, deque())], now_s), list[Sample]()
+        samples = _with_ages([self._unserved.get(key, deque())], now_s)
+        previous = list[Sample]()
         for version, history in recent.items():
             serving_s = now_s - self._since_s.get((key, version), math.inf)
             for sample in _with_ages([history], now_s):
@@ -183,7 +187,8 @@ class RequestSamples:
         for key, versions in self._by_version.items():
             samples = [sample for history in versions.values() for at_s, sample in history if now_s - at_s < OLDEST_S]
             visits[key[:2]] += sum(sample.good + sample.failed for sample in samples)
-        known, self._visits = self._visits, {}
+        known = self._visits
+        self._visits = {}
         for service, count in (+visits).items():
             earlier = known.get(service, 0)
             self._visits[service] = earlier if earlier / 2 < count < earlier * 2 else count

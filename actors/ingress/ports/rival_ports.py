@@ -20,7 +20,8 @@ def forward_to_rival(wanted: DesiredReplica, rival: ComposeRival, ranks: Service
     """List the ports of a replica's domains, with Compose's containers behind them."""
     found: list[PublishedPort] = []
     for port in wanted.spec.ports:
-        inside, is_default = port.target or port.published, port == DEFAULT_PORT and 0 in wanted.domain_ports
+        inside = port.target or port.published
+        is_default = port == DEFAULT_PORT and 0 in wanted.domain_ports
         is_http = (port.mode, port.protocol, port.proxy_protocol) == ("ingress", "tcp", False)
         if not is_http or not (is_default or inside in wanted.domain_ports):
             continue

@@ -90,7 +90,10 @@ class ServingReplicas:
         """Record the ports, and return the number of the message to send, or None if the proxy is up to date."""
         if (ports, ranks, is_complete, withheld) != (self._ports, self._ranks, self._is_complete, self._withheld):
             self._ref += 1
-            self._ports, self._ranks, self._is_complete, self._withheld = ports, ranks, is_complete, withheld
+            self._ports = ports
+            self._ranks = ranks
+            self._is_complete = is_complete
+            self._withheld = withheld
         elif self._confirmed == self._ref:
             return None
         for port in ports:

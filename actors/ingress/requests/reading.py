@@ -44,7 +44,8 @@ def read_page(folder: Path | None, asked: ReadRequests) -> RequestPage:
     after_us = asked.since_ns // 1000
     until_us = _NO_END if asked.until_ns is None else asked.until_ns // 1000
     if asked.tail < ALL_LINES and (before_tail_us := _find_tail(files, asked, after_us, until_us)):
-        after_us, page["has_earlier"] = before_tail_us, True
+        after_us = before_tail_us
+        page["has_earlier"] = True
         page["since_ns"] = page["read_ns"] = after_us * 1000
     elif after_us < _first_us(files[0]) and files[0].with_name(DELETED).exists():
         page["deleted_before_ns"] = _first_us(files[0]) * 1000

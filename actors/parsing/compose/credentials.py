@@ -27,10 +27,13 @@ def without_credentials(
 ) -> str:
     """Return the text with `<hidden>` in place of credentials. The result is empty unless it could be sent back, with
     these variables, without changing the `specs` of its services."""
-    parts, at, before = [], 0, ""
+    parts = []
+    at = 0
+    before = ""
     for scalar in scalars_of(text):
         parts.append(_between(text[at : scalar.start]))
-        hidden, at = _hidden(scalar, before), scalar.end
+        hidden = _hidden(scalar, before)
+        at = scalar.end
         before = "" if scalar.key else scalar.value
         if hidden == scalar.value:
             parts.append(text[scalar.start : at])

@@ -163,7 +163,8 @@ class _Reader:
         self.stack = stack
         self.notes = Notes()
         self._copies = read_copies(document)
-        top, of_service = (*_TOP, *_TOP_IGNORED), (*_KNOWN, *_IGNORED)
+        top = (*_TOP, *_TOP_IGNORED)
+        of_service = (*_KNOWN, *_IGNORED)
         check_places(document, top=top, of_service=of_service, of_deploy=compose_deploy.DEPLOY)
         self._top = self.notes.keys(document, "$", _TOP, _TOP_IGNORED)
         self._document = cast(Mapping[str, object], document)
@@ -224,7 +225,8 @@ class _Reader:
                 if len(known) >= MOST_SERVICES:
                     raise InvalidCall(step.path, "too many services and steps", f"use at most {MOST_SERVICES} together")
                 size.add(step.keys, step.path)
-                known[name], self._steps[name] = step.keys, step
+                known[name] = step.keys
+                self._steps[name] = step
 
     def given(self) -> dict[str, Mapping[str, Any]]:
         """Return the keys of each service in the document, by its full name."""

@@ -77,7 +77,8 @@ class Shared:
 
     def exact_name(self, kind: str, name: str, given: Mapping[str, Any]) -> str:
         """Return the name of a definition outside of the stack, if it does not belong to the stack."""
-        external, stated = given.get("external"), text(given.get("name") or "", f"$.{kind}.{name}.name")
+        external = given.get("external")
+        stated = text(given.get("name") or "", f"$.{kind}.{name}.name")
         if external and not is_off(external):
             inner = external.get("name") if isinstance(external, Mapping) else None
             return text(inner or stated or name, f"$.{kind}.{name}.external.name")

@@ -38,7 +38,8 @@ def read_network(
     networking: NetworkingReader,
 ) -> None:
     """Read all these keys of a service. aliases: the names by which other services of the stack link to it."""
-    path, name = draft.path, draft.name.removeprefix(f"{draft.stack}_")
+    path = draft.path
+    name = draft.name.removeprefix(f"{draft.stack}_")
     if service.get("container_name"):
         draft.put("container_name", "container_name", text(service["container_name"], f"{path}.container_name"))
     if service.get("ports"):

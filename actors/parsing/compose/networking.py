@@ -56,7 +56,10 @@ class NetworkingReader:
         destination: Destination | None,
         notes: Notes,
     ) -> None:
-        self._stack, self._services, self._destination, self._notes = stack, services, destination, notes
+        self._stack = stack
+        self._services = services
+        self._destination = destination
+        self._notes = notes
         self._known = destination.known if destination else KnownStack()
         is_takeover = any(self._find_ours(name, "placement", "taken_over", "nodes") for name in services)
         has_mark = any(self._find_ours(name, "placement", "taken_over", "ports") for name in services)
@@ -99,7 +102,8 @@ class NetworkingReader:
 
     def keeps_pairs(self, name: str) -> bool:
         """Check whether Docker publishes all ports of a service, so that IPv4 and IPv6 each need their own."""
-        stated, last = self._find_ours(name, "direct_ports"), self._last_spec(name)
+        stated = self._find_ours(name, "direct_ports")
+        last = self._last_spec(name)
         if self._find_ours(name, "placement", "taken_over", "ports") is True:
             return not is_off(stated)
         if stated is None or name in self.stated.findings.proxies:

@@ -95,7 +95,8 @@ def chain_steps(steps: Mapping[str, Step], drafts: Mapping[str, Draft]) -> None:
     """Let each step wait for the previous one, and a service for all of its steps."""
     previous: dict[str, Draft] = {}
     for name, step in steps.items():
-        draft, service = drafts[name], drafts[step.service]
+        draft = drafts[name]
+        service = drafts[step.service]
         draft.fields["pre_start_of"] = service.name
         draft.fields["replicas"] = 0 if service.get("replicas") == 0 else 1
         if step.service in previous:
@@ -136,7 +137,8 @@ def check_step(step: Draft, service: Draft) -> None:
         raise InvalidCall(path, "global and cron services, and those with standbys, cannot have pre_start", _ELSEWHERE)
     shared = service.get("volumes") or []
     for mount in step.get("volumes") or []:
-        kind, source = mount.get("type", "volume"), mount.get("source", "")
+        kind = mount.get("type", "volume")
+        source = mount.get("source", "")
         if kind == "volume" and (not source or SLOT in source):
             message = f"a pre_start step cannot share the volume at {mount['target']}, which belongs to one replica"
             raise InvalidCall(path, message, _ELSEWHERE)

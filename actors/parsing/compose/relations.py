@@ -77,7 +77,8 @@ class Relations:
     def restarts_with(self, name: str) -> list[str]:
         """List the services in `depends_on` that have `restart: true`. As in Compose, links and a shared network imply
         that, unless `depends_on` names the service."""
-        given, path = self._services[name].get("depends_on") or {}, f"$.services.{name}.depends_on"
+        given = self._services[name].get("depends_on") or {}
+        path = f"$.services.{name}.depends_on"
         stated = [
             other
             for other, how in (given.items() if isinstance(given, Mapping) else ())

@@ -114,7 +114,8 @@ class SentFiles:
         from ..yaml_document import Document, InvalidYaml
         from ..yaml_limits import YamlLimits
 
-        parsed, limits = {}, YamlLimits()
+        parsed = {}
+        limits = YamlLimits()
         for number, text in written.items():
             try:
                 parsed[number] = Document(text, "", with_aliases=True, limits=limits)

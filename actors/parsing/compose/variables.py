@@ -20,7 +20,8 @@ class WrongVariable(ValueError):
 
     def __init__(self, path: str, message: str) -> None:
         super().__init__(f"{path}: {message}")
-        self.path, self.message = path, message
+        self.path = path
+        self.message = message
 
 
 class ExpandsTooFar(WrongVariable):
@@ -55,12 +56,14 @@ class Replacer:
             return [self.replace_variables(item, f"{path}[{i}]", depth + 1) for i, item in enumerate(value)]
         if not isinstance(value, str) or "$" not in value:
             return value
-        self._whole, self._path = value, path
+        self._whole = value
+        self._path = path
         return self._put_in(value)
 
     def _put_in(self, text: str) -> str:
         """Replace the variables in the text, or in a part of it."""
-        parts, at = [], 0
+        parts = []
+        at = 0
         while found := _START.search(text, at):
             parts.append(text[at : found.start()])
             at = found.end()
@@ -89,7 +92,9 @@ class Replacer:
         found = _BRACED.match(inside)
         if found is None or (found["how"] is None and found.end() < len(inside)):
             raise self._wrong()
-        name, how, word = found["name"], found["how"] or "", inside[found.end() :]
+        name = found["name"]
+        how = found["how"] or ""
+        word = inside[found.end() :]
         is_there = bool(self._environ.get(name)) if how.startswith(":") else name in self._environ
         match how[-1:]:
             case "-":

@@ -84,7 +84,8 @@ def _move_steps_inside(stack: str, services: dict[str, Any], specs: Mapping[str,
         return {}
     services = deepcopy(services)
     for name in sorted(steps, key=lambda name: (len(name), name)):
-        short, service = name.removeprefix(f"{stack}_"), services[specs[name].pre_start_of.removeprefix(f"{stack}_")]
+        short = name.removeprefix(f"{stack}_")
+        service = services[specs[name].pre_start_of.removeprefix(f"{stack}_")]
         own = {key: value for key, value in services.pop(short).items() if key not in NOT_IN_STEPS}
         service.setdefault("pre_start", []).append({key: own[key] for key in own if own[key] != service.get(key)})
         others = {other: how for other, how in service.pop("depends_on", {}).items() if other != short}

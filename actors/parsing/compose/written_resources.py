@@ -66,7 +66,8 @@ class WrittenResources:
         if file.is_base64:
             definition[OURS] = {"is_base64": True}
         # Specs do not store the name, so it is derived from the target. Several files may get the same one.
-        declared, name = self.top.setdefault(kind, {}), posixpath.basename(file.target)
+        declared = self.top.setdefault(kind, {})
+        name = posixpath.basename(file.target)
         while declared.setdefault(name, definition) != definition:
             name = f"{name}-{len(declared)}"
         details = _select(file, "uid", "gid", "mode")

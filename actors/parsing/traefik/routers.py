@@ -105,7 +105,9 @@ def _of_kind(kind: str, labels: Mapping[str, str]) -> dict[str, Options]:
 
 
 def _router(owner: str, name: str, options: Options, defined: _Defined) -> Router:
-    label, rule, priority = f"{_PREFIX}routers.{name}", options["rule"], options.get("priority", "")
+    label = f"{_PREFIX}routers.{name}"
+    rule = options["rule"]
+    priority = options.get("priority", "")
     middlewares = list(middlewares_in(options.get("middlewares", ""), defined.middlewares))
     unknown = list(_unknown(options))
     guards = [what for _, what in unknown] + [
@@ -177,7 +179,8 @@ def _with_service(router: Router, wanted: str, services: Mapping[str, Options]) 
         raise Unsupported(f"the service {wanted[:100]} is not defined by the labels of this stack")
     name = wanted if wanted in services else next(iter(services), "")
     options = services.get(name, {})
-    port, protocol = options.get(_PORT, ""), _PROTOCOLS.get(options.get(_SCHEME, "http").lower())
+    port = options.get(_PORT, "")
+    protocol = _PROTOCOLS.get(options.get(_SCHEME, "http").lower())
     if protocol is None or "loadbalancer.server.url" in options:
         raise Unsupported(f"the scheme or URL of the service {name[:100]} is not supported")
     switches = (_STICKY, f"{_STICKY}.cookie")

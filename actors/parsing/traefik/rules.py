@@ -53,7 +53,9 @@ def names_in(rule: str) -> tuple[str, ...]:
     """Return the domains to which a rule is limited, even if it is not fully understood. Empty if it may match other
     domains."""
     tokens = _TOKEN.findall(rule[: _LONGEST + 1])
-    depth, names, is_limited = 0, [], False
+    depth = 0
+    names = []
+    is_limited = False
     for before, token in zip(["", *tokens], [*tokens, "||"], strict=True):
         if token == "||" and not depth:
             if not is_limited:

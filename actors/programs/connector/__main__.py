@@ -40,9 +40,13 @@ class Connector:
 
     def __init__(self, addresses: str, *, has_flows: bool) -> None:
         servers = engine_resolvers()
-        self.names, self.others, self.resolvers = Names(servers), Others(), Resolvers(servers, probe_server)
+        self.names = Names(servers)
+        self.others = Others()
+        self.resolvers = Resolvers(servers, probe_server)
         self._wireguard = WireGuard(os.environ.get(KEY_VARIABLE, ""), self.others.news.set)
-        self._links, self._probes, self._balancer = Links(), Probes(), Balancer(addresses, has_flows=has_flows)
+        self._links = Links()
+        self._probes = Probes()
+        self._balancer = Balancer(addresses, has_flows=has_flows)
         self._forwarding = Forwarding()
         self._here: list[Replica] = []
         self._served: Addresses = {}
@@ -68,18 +72,23 @@ class Connector:
         older than this process."""
         self._turned_s = now_s = time.monotonic()
         self._begin_s = self._begin_s or now_s
-        is_new, is_due = self._probed is not wanted, now_s >= self._probe_s
+        is_new = self._probed is not wanted
+        is_due = now_s >= self._probe_s
         if is_new:
             self._probes.expect(wanted["networks"].values(), wanted["replicas"])
         if is_due:
             self._probe_s = self._probes.ask(now_s)
         if is_new or is_due:
-            self._probed, self._here = wanted, self._probes.judge(wanted["replicas"])
+            self._here = self._probes.judge(wanted["replicas"])
+            self._probed = wanted
         if self._wireguard.has_ended:
-            self._connected, self._again_s = None, min(self._again_s, now_s + _AGAIN_S)
+            self._connected = None
+            self._again_s = min(self._again_s, now_s + _AGAIN_S)
         if now_s >= self._check_rules_s:
             self._check_rules(now_s)
-        changes_s, heard, missed = self.others.changes_s(), self.others.heard(), self.others.missed()
+        changes_s = self.others.changes_s()
+        heard = self.others.heard()
+        missed = self.others.missed()
         self._wireguard.misses_hosts = bool(missed)
         knows_all = heard.keys() >= wanted["hosts"].keys() or now_s - self._begin_s > GONE_S
         is_complete = knows_all or now_s - self._begin_s > _FIRST_REPORTS_S
@@ -89,7 +98,8 @@ class Connector:
         may_call = not is_inherited or self._probes.has_answer
         state = (wanted, self._here, heard, missed, out_of_reach, is_complete, knows_all, may_call)
         if state != self._applied or now_s >= self._again_s:
-            self._applied, self._again_s = state, float("inf")
+            self._applied = state
+            self._again_s = float("inf")
             self.names.expect(wanted)
             self.others.expect(wanted["hosts"])
             self._connect(wanted, heard, may_call=may_call)
@@ -129,9 +139,11 @@ class Connector:
                 self._links.reach(
                     wanted, {host: report.replicas for host, report in heard.items() if not report.is_silent}
                 )
-            self._problem, self._connected = "", plan
+            self._problem = ""
+            self._connected = plan
         except OSError as error:
-            self._problem, self._again_s = str(error), time.monotonic() + _AGAIN_S
+            self._problem = str(error)
+            self._again_s = time.monotonic() + _AGAIN_S
 
     def _balance(self, wanted: dict[str, Any], found: list[Member], others: Addresses, *, knows_all: bool) -> None:
         """Give the services their addresses, and forward these to replicas. The name of a service that gets no address
@@ -142,7 +154,8 @@ class Connector:
             self._no_addresses = str(error).partition("\n")[0]
             self._again_s = time.monotonic() + _AGAIN_S
             return
-        self._served, self._again_s = self._balancer.addresses, min(self._again_s, self._balancer.again_s)
+        self._served = self._balancer.addresses
+        self._again_s = min(self._again_s, self._balancer.again_s)
         without = {
             member.service.network for member in found if not member.is_direct and member.service not in self._served
         }
@@ -164,7 +177,9 @@ def main(file: str, addresses: str) -> None:
     report from the last line of its log."""
     folder = os.path.dirname(os.path.abspath(file))
     connector = Connector(addresses, has_flows=import_flows(os.path.join(folder, FLOWS_FILE)))
-    dns, requests, text = DnsServer(connector.names, connector.resolvers), listen_udp(), b""
+    dns = DnsServer(connector.names, connector.resolvers)
+    requests = listen_udp()
+    text = b""
     wanted: dict[str, Any] = {}
     said: object = None
     inherited, _ = _read(file, b"") or (b"", {})
@@ -176,7 +191,8 @@ def main(file: str, addresses: str) -> None:
                 Thread(target=dns.serve_udp, args=(requests, connector.is_working), daemon=True).start()
                 Thread(target=dns.serve_tcp, daemon=True).start()
                 Thread(target=connector.resolvers.watch_forever, daemon=True).start()
-            text, wanted = news[0], ranks.fill_in(news[1])
+            text = news[0]
+            wanted = ranks.fill_in(news[1])
             inherited = inherited if text == inherited else b""
         next_s = connector.follow(wanted, is_inherited=bool(inherited)) if wanted else time.monotonic() + _AGAIN_S
         if (report := connector.report()) != said:

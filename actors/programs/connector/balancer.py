@@ -104,7 +104,8 @@ class Balancer:
         rules = _rules(own, served, targets, held)
         if rules != self._rules:
             run("nft", "-f", "-", text=rules)
-            self._rules, self._generation = rules, _read_generation()
+            self._generation = _read_generation()
+            self._rules = rules
         self._route({(at, link, links[link]) for service, at in served.items() for link in [own_link(service.network)]})
         moved = [
             at for at, target in targets.items() if target.chosen not in ([], self._targets.get(at, target).chosen)

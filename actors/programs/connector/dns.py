@@ -63,7 +63,8 @@ def forward(query: bytes, servers: tuple[str, ...], names: Names, ask: Ask) -> b
 
 def _question(query: bytes) -> tuple[str, int]:
     """Return the name that a request asks for, in lower case, and the offset at which it ends."""
-    labels, at = [], 12
+    labels = []
+    at = 12
     while length := query[at]:
         labels.append(query[at + 1 : at + 1 + length].decode("latin-1").lower())
         at += 1 + length
@@ -141,7 +142,8 @@ class DnsServer:
     of replicas. The workers ignore errors, which come from malformed requests and from clients that no longer wait."""
 
     def __init__(self, names: Names, resolvers: Resolvers) -> None:
-        self._names, self._resolvers = names, resolvers
+        self._names = names
+        self._resolvers = resolvers
         self._forwarders = Workers(MAX_FORWARDS)
 
     def serve_udp(self, server: socket.socket, is_working: Callable[[], bool]) -> None:
@@ -179,7 +181,8 @@ class DnsServer:
                 del connection
 
     def _respond(self, query: bytes, client: str, ask: Ask, most_bytes: int, send: Callable[[bytes], None]) -> None:
-        found, until_s = answer_locally(query, client, self._names, most_bytes), time.monotonic() + _PATIENCE_S
+        found = answer_locally(query, client, self._names, most_bytes)
+        until_s = time.monotonic() + _PATIENCE_S
 
         def ask_servers(servers: tuple[str, ...]) -> None:
             is_awaited = time.monotonic() < until_s  # Later, the client has asked again.

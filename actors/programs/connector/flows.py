@@ -115,7 +115,8 @@ def provoke_reset(flow: Flow) -> None:
     A client only accepts a reset with the right sequence number, which is unknown here. But it answers an unexpected
     SYN with an ACK that contains this number (RFC 5961, section 4), and the kernel answers that with the reset. The SYN
     has the flag ACK, too, because a firewall on the machine would drop it as invalid otherwise."""
-    client, ports = _address(flow.key, _SOURCE), attributes(attributes(flow.key)[_PROTOCOL])
+    client = _address(flow.key, _SOURCE)
+    ports = attributes(attributes(flow.key)[_PROTOCOL])
     begin = ports[_DESTINATION_PORT] + ports[_SOURCE_PORT] + struct.pack(">2I2BH", 0, 0, 5 << 4, _SYN_ACK, 0)
     ends = socket.inet_aton(flow.service) + socket.inet_aton(client)
     with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:

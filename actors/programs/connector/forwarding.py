@@ -48,7 +48,8 @@ class Forwarding:
         with suppress(OSError):
             while True:
                 self._receiver.recv(1)
-                self._has_worked, self._missed = True, 0
+                self._has_worked = True
+                self._missed = 0
 
     def _prepare_probe(self) -> tuple[bytes, tuple[str, int, int, int, bytes]] | None:
         """Build the probe. Returns None if there is no gateway, or if the gateway has not answered yet."""

@@ -83,7 +83,8 @@ class Links:
     def open_tunnels(self, wanted: dict[str, Any]) -> None:
         """Open the VXLANs on top of WireGuard. Without encryption, Raftyard opens them in the network of the
         machine."""
-        links, here = _links(), tunnel_address(wanted["me"])
+        links = _links()
+        here = tunnel_address(wanted["me"])
         for number in (CONTROL, *_numbers(wanted)):
             if tunnel_name(number) not in links:
                 ip(
@@ -93,7 +94,9 @@ class Links:
 
     def connect(self, wanted: dict[str, Any]) -> None:
         """Join the VXLANs to the networks, and reach the connectors of other hosts."""
-        links, me, mtu = _links(), wanted["me"], wanted["mtu"]
+        links = _links()
+        me = wanted["me"]
+        mtu = wanted["mtu"]
         if missing := {tunnel_name(number) for number in (CONTROL, *_numbers(wanted))} - links.keys():
             raise OSError(f"Raftyard has not opened {', '.join(sorted(missing))} yet")
         if not links[tunnel_name(CONTROL)]["addr_info"]:

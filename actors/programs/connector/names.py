@@ -64,7 +64,8 @@ class Names:
     def expect(self, wanted: dict[str, Any]) -> None:
         """Record what Raftyard wants. Requests for unknown names wait until packets reach the new replicas."""
         with self._changed:
-            self._wanted, self._is_complete = wanted, False
+            self._wanted = wanted
+            self._is_complete = False
             self._changed.notify_all()
 
     def know(
@@ -78,7 +79,8 @@ class Names:
             recent = {key: at for key, at in self._left_s.items() if now_s - at < _REPLACED_S}
             self._left_s = recent | dict.fromkeys(known, now_s)
             self._members = members(here, elsewhere)
-            self._addresses, self._is_complete = addresses, is_complete
+            self._addresses = addresses
+            self._is_complete = is_complete
             self._changed.notify_all()
 
     def find(self, client: str, name: str) -> tuple[list[str] | None, tuple[str, ...]]:

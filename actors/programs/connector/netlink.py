@@ -43,7 +43,8 @@ def nested(kind: int, value: bytes) -> bytes:
 
 def attributes(data: bytes) -> dict[int, bytes]:
     """Parse attributes, and return their values by kind."""
-    found, at = {}, 0
+    found = {}
+    at = 0
     while at < len(data):
         length, kind = _ATTRIBUTE.unpack_from(data, at)
         found[kind & ~_NESTED] = data[at + _ATTRIBUTE.size : at + length]

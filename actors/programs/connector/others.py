@@ -77,7 +77,8 @@ class Others:
         """Report these replicas and addresses from now on."""
         shown = [{key: replica[key] for key in _SHOWN if key in replica} for replica in replicas]
         told = {"host": me, "replicas": shown, "services": as_rows(services), "every_s": _TELL_S}
-        self._me, message = str(me), zlib.compress(json.dumps(told | {"misses": self.missed()}).encode())
+        message = zlib.compress(json.dumps(told | {"misses": self.missed()}).encode())
+        self._me = str(me)
         if message != self._message:
             self._message = message
             self._send()
@@ -129,7 +130,8 @@ class Others:
 
     def changes_s(self) -> float:
         """Return when the result of `heard` will next change if no report arrives."""
-        now_s, reports = time.monotonic(), self._reports.copy().values()
+        now_s = time.monotonic()
+        reports = self._reports.copy().values()
         times_s = [at_s + age_s for at_s, _, told in reports for age_s in (_late_s(told), _SILENT_S, GONE_S)]
         return min([at_s for at_s in times_s if at_s >= now_s], default=float("inf"))
 

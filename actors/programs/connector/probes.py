@@ -50,14 +50,17 @@ class Probes:
         self._requests = []
         for replica in replicas:
             if (network := next(iter(replica["at"]))) in own:
-                me, other = _encode_sender(own[network], own_mac(own[network])), _sender_of(replica)
+                me = _encode_sender(own[network], own_mac(own[network]))
+                other = _sender_of(replica)
                 frame = other[:6] + me[:6] + _REQUEST + me + bytes(6) + other[6:]
                 self._requests.append((other, frame, (own_link(network), _ARP)))
 
     def ask(self, now_s: float) -> float:
         """Run one round of probes, and return when the next one is due."""
         self._receive()
-        before, self._missed, requests = self._missed, {}, self._requests
+        before = self._missed
+        self._missed = {}
+        requests = self._requests
         if now_s >= self._all_s:
             all_s = _MANY_S if len(requests) > _MANY else _ALL_S
             self._all_s = now_s + max(_AGAIN_S, all_s - time.time() % all_s)  # together with other periodic work

@@ -66,7 +66,8 @@ def with_rank(replica: Replica, rank: str) -> Replica:
 def members(here: Iterable[Replica], elsewhere: Iterable[Replica]) -> list[Member]:
     """List the members of all networks. Only the highest rank of a service serves, whatever the others report: former
     primaries count as standbys, and replicas on replaced data are left out, even while they have no successor."""
-    here, elsewhere = list(here), list(elsewhere)
+    here = list(here)
+    elsewhere = list(elsewhere)
     known = dict(
         sorted(pair for replica in (*here, *elsewhere) if "ranks" in replica for pair in _known_ranks(replica))
     )

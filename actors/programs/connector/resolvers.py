@@ -16,7 +16,8 @@ class Resolvers:
     machine may have none."""
 
     def __init__(self, servers: tuple[str, ...], probe: Callable[[str], bool]) -> None:
-        self._servers, self._probe = servers, probe
+        self._servers = servers
+        self._probe = probe
         self._has_worked = False
         self._failed_probes = 0
         self._is_doubted = Event()
@@ -30,14 +31,16 @@ class Resolvers:
         if server not in self._servers:
             return
         if has_answered:
-            self._has_worked, self._failed_probes = True, 0
+            self._has_worked = True
+            self._failed_probes = 0
         elif self._has_worked:
             self._is_doubted.set()
 
     def probe_servers(self) -> bool:
         """Probe the servers once. Returns False if they have worked before, but do not now."""
         if any(map(self._probe, self._servers)):
-            self._has_worked, self._failed_probes = True, 0
+            self._has_worked = True
+            self._failed_probes = 0
         else:
             self._failed_probes += 1
         return not (self._has_worked and self._failed_probes)

@@ -44,7 +44,8 @@ def assign(before: Addresses, found: Iterable[Member], pools: Mapping[str, str],
 
 def _free(name: str, pool: IPv4Network, taken: Collection[str]) -> str:
     """Choose a free address for a service. Returns an empty string if all are taken."""
-    first, count = zlib.crc32(name.encode()), pool.num_addresses
+    first = zlib.crc32(name.encode())
+    count = pool.num_addresses
     candidates = (str(pool[(first + step) % count]) for step in range(count))
     return next((address for address in candidates if address not in taken), "")
 

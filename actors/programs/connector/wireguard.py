@@ -46,7 +46,8 @@ class WireGuard:
         """The link has disappeared with wireguard-go. `connect` opens it again."""
         self.misses_hosts = False
         """Whether there is a reason to doubt that wireguard-go works."""
-        self._key, self._on_end = key, on_end
+        self._key = key
+        self._on_end = on_end
         self._peers: dict[str, tuple[str, ...]] = {}
         self._is_open = False
         self._relay = Ipv6Relay(int(os.environ[PORT_VARIABLE])) if PORT_VARIABLE in os.environ else None
@@ -55,7 +56,9 @@ class WireGuard:
         """Open the link, and correct its peers. Unless it `may_call` them, it only answers. Raises OSError, and says
         what to install."""
         if self.has_ended:
-            self.has_ended, self._is_open, self._peers = False, False, {}
+            self.has_ended = False
+            self._is_open = False
+            self._peers = {}
         if not self._is_open:
             self._open(wanted["me"], wanted["port"], wanted["mtu"] + VXLAN_BYTES)
             self._is_open = True

@@ -42,8 +42,11 @@ def _is_stored(lease: Lease) -> bool:
 
 class _Fence:
     def __init__(self, engine: str, home: str, program: str) -> None:
-        self._engine, self._home, self._program = engine, home, program
-        self._guard, self._lock = Guard(), Lock()
+        self._engine = engine
+        self._home = home
+        self._program = program
+        self._guard = Guard()
+        self._lock = Lock()
         self._threads: dict[object, Thread] = {}
 
     def follow_server(self, data: bytes | str) -> bool:
@@ -58,7 +61,8 @@ class _Fence:
 
     def look_at_leases(self) -> None:
         with self._lock:
-            overdue, fenced = self._guard.list_overdue(_now_ms()), self._guard.list_fenced(_now_ms(), _is_stored)
+            overdue = self._guard.list_overdue(_now_ms())
+            fenced = self._guard.list_fenced(_now_ms(), _is_stored)
         for lease in overdue:
             self._begin(lease.key, partial(self._knock, lease))
         if fenced:

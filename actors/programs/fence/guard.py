@@ -44,8 +44,10 @@ class Guard:
         self._looked_ms: int | None = None
 
     def follow_server(self, leases: Iterable[Lease], told_ms: int) -> None:
-        before, self._renewed_ms = self._renewed_ms, {}
-        self.leases, self._told_ms = list(leases), told_ms
+        before = self._renewed_ms
+        self._renewed_ms = {}
+        self.leases = list(leases)
+        self._told_ms = told_ms
         for lease in self.leases:
             renewed_ms = told_ms - lease.silence_ms
             known_ms = before.get(lease.key, renewed_ms)

@@ -38,7 +38,8 @@ class LargeFiles:
 
     def begin(self) -> None:
         """Begin the next round."""
-        self._before, self._now = self._now, {}
+        self._before = self._now
+        self._now = {}
 
     def keep(self, inode: int) -> None:
         """Keep the digests of a file that has not changed."""
@@ -50,7 +51,8 @@ class LargeFiles:
         before = self._before.get(found.st_ino) if is_there else None
         self._write(named(b"F" if before is None else b"P", name))
         self._now[found.st_ino] = now = bytearray()
-        offset, size = 0, found.st_size
+        offset = 0
+        size = found.st_size
         while offset < size:
             data, end = _next_data(file, offset, size)
             self._send_hole(offset, data, before or bytearray(), now)

@@ -174,13 +174,15 @@ class Receiver:
             os.close(place)
 
     def _symbolic_link(self) -> None:
-        name, attributes = self._name(), self._attributes()
+        name = self._name()
+        attributes = self._attributes()
         self._remove(name)
         os.symlink(self._read(*NAME.unpack(self._read(NAME.size))), os.fsencode(name), dir_fd=self._folder)
         self._set_by_name(name, attributes)
 
     def _special(self) -> None:
-        name, attributes = self._name(), self._attributes()
+        name = self._name()
+        attributes = self._attributes()
         self._remove(name)
         os.mknod(name, attributes.mode, *SIZE.unpack(self._read(SIZE.size)), dir_fd=self._folder)
         self._set_by_name(name, attributes)

@@ -77,7 +77,8 @@ class Sender:
 
     def send(self) -> None:
         """Send one round."""
-        self._began_ns, self._is_settled = self._now_ns() - _TICK_NS, False
+        self._began_ns = self._now_ns() - _TICK_NS
+        self._is_settled = False
         writing = Thread(target=self._settle, daemon=True)
         writing.start()
         if not self._before:
@@ -132,7 +133,8 @@ class Sender:
         return os.open(name, os.O_RDONLY | os.O_NOFOLLOW | flags, dir_fd=folder)
 
     def _entry(self, folder: int, path: str, entry: os.DirEntry[str], before: _Mark | None) -> _Mark:
-        name, found = entry.name, entry.stat(follow_symlinks=False)
+        name = entry.name
+        found = entry.stat(follow_symlinks=False)
         inode, changed_ns = found.st_ino, found.st_ctime_ns
         if stat.S_ISDIR(found.st_mode):
             inner = self._open(name, folder, os.O_DIRECTORY)

@@ -34,7 +34,8 @@ class Conversions:
     """`ordinary` is Docker's directory of volumes. One volume is converted at a time."""
 
     def __init__(self, mount: Path, trees: Trees, ordinary: Path) -> None:
-        self._trees, self._ordinary = trees, ordinary
+        self._trees = trees
+        self._ordinary = ordinary
         self._marker = mount / "conversion"
         self._staged = trees.live / "entering"
 
@@ -83,7 +84,8 @@ class Conversions:
         if not self._marker.exists():
             return
         direction, volume = self._marker.read_text("utf-8").split()
-        entry, folder = self._trees.live / VOLUMES / volume, self._ordinary / volume
+        entry = self._trees.live / VOLUMES / volume
+        folder = self._ordinary / volume
         sync_file_system(self._ordinary)
         # An empty volume may have been created since, and must never take the place of data.
         if direction == "out" and (folder / ORDINARY_DATA).exists():

@@ -33,7 +33,8 @@ class Pool:
     """Mounts the file in `folder` unless it is mounted. `ordinary` is Docker's directory of volumes."""
 
     def __init__(self, folder: Path, ordinary: Path) -> None:
-        self._folder, self._mount = folder, folder / "mount"
+        self._folder = folder
+        self._mount = folder / "mount"
         self._mount.mkdir(exist_ok=True)
         with attached(folder / FILE) as self._device:
             if not self.is_mounted():
@@ -106,7 +107,9 @@ class Pool:
         }
 
     def _watch_space(self) -> None:
-        wait_s, last_mib, skipped = 0.0, -1, 0
+        wait_s = 0.0
+        last_mib = -1
+        skipped = 0
         while not self._closed.wait(wait_s):
             try:
                 data_mib = self.space.data_mib()
@@ -114,11 +117,14 @@ class Pool:
                 wait_s = _BUSY_S if data_mib > last_mib + 1 else idle_s
                 skipped += 1
                 if data_mib != last_mib or skipped > _MAX_SKIPPED:
-                    last_mib, skipped = data_mib, 0
+                    last_mib = data_mib
+                    skipped = 0
                     self._make_room()
                     self._failure = ""
             except (OSError, Refused) as error:
-                wait_s, last_mib, self._failure = _FAILED_S, -1, str(error)
+                wait_s = _FAILED_S
+                last_mib = -1
+                self._failure = str(error)
 
     def _make_room(self) -> None:
         if not self.is_mounted():  # The path now belongs to the disk itself.

@@ -37,7 +37,10 @@ class Request:
     """The operations that the server can request for the pool `name`."""
 
     def __init__(self, pools: HostPools, name: str, connection: socket.socket, reader: BinaryIO) -> None:
-        self._pools, self._name, self._connection, self._reader = pools, name, connection, reader
+        self._pools = pools
+        self._name = name
+        self._connection = connection
+        self._reader = reader
 
     def describe(self) -> dict[str, Any]:
         pool = self._pools.find(self._name)

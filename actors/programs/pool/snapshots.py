@@ -58,7 +58,8 @@ class Snapshots:
     """The snapshots of the pool at `mount`. Several threads can use them."""
 
     def __init__(self, mount: Path) -> None:
-        self._folder, self._work = mount / "snapshots", mount / "work"
+        self._folder = mount / "snapshots"
+        self._work = mount / "work"
         self._lock = Lock()
         self._senders: dict[Popen[bytes], tuple[str, str]] = {}
 

@@ -78,7 +78,9 @@ class Space:
     """The space of a mounted pool."""
 
     def __init__(self, file: Path, device: Path, mount: Path) -> None:
-        self._file, self._device, self._mount = file, device, mount
+        self._file = file
+        self._device = device
+        self._mount = mount
         with opened(mount) as descriptor:
             self._counters = f"/sys/fs/btrfs/{UUID(bytes=read_ioctl(descriptor, _FS_INFO, 1024)[16:32])}/allocation"
         self._descriptors: dict[str, int] = {}
@@ -111,7 +113,8 @@ class Space:
         """Grow as far as that is useful and possible."""
         with self._lock:
             with _ALLOCATING:
-                size_mib, disk = self._file.stat().st_size // MIB, measure_disk(self._file)
+                size_mib = self._file.stat().st_size // MIB
+                disk = measure_disk(self._file)
                 assigned_mib, empty_mib = self._measure_chunks()
                 used_mib = max(data_mib, self._taken_mib() - empty_mib)
                 self._peak_mib = max(self._peak_mib, used_mib)

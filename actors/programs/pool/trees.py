@@ -20,7 +20,8 @@ class Trees:
     """The trees of the pool at `mount`. Each change takes effect with a single rename."""
 
     def __init__(self, mount: Path, snapshots: Snapshots) -> None:
-        self._mount, self._snapshots = mount, snapshots
+        self._mount = mount
+        self._snapshots = snapshots
         self.live = mount / "live"
 
     def read_epoch(self) -> int | None:

@@ -39,7 +39,8 @@ class Budget:
         if not self.has_room():
             self._loop.after(_RETRY_S, self._try_again)
             return
-        paused, self._paused = self._paused, []
+        paused = self._paused
+        self._paused = []
         for resume in paused:
             resume()
 

@@ -233,11 +233,13 @@ class Side:
             # This is the replica's first data since the client sent some.
             before = self.head
             self.head = _BUFFER[: size if size < HEAD_BYTES else HEAD_BYTES]
-            self.asked, other.question = other.question, b""
+            self.asked = other.question
+            other.question = b""
             if size > HEAD_BYTES:
                 self.end = _BUFFER[size - END_BYTES : size]
             if self.head.startswith(HTTP):
-                replica, took_s = self.connection.replica, self.loop.now - other.heard_at
+                replica = self.connection.replica
+                took_s = self.loop.now - other.heard_at
                 replica.traffic.count_for_replica(replica.address, other.request, self.head, took_s)
                 if not other.is_forwarded:
                     replica.traffic.answered(self.head, took_s)
@@ -297,7 +299,8 @@ class Side:
         return not self.pipelines
 
     def _splice(self) -> None:
-        other, pipes = self.other, self.connection.shared.pipes
+        other = self.other
+        pipes = self.connection.shared.pipes
         try:
             pipe = pipes.take()
         except OSError as error:
@@ -441,7 +444,8 @@ class Connection:
         self.header = header_for_client(client, replica.header)
         if question:
             self.client.is_asking = self.client.is_of_domain
-            self.client.heard_at, self.client.request = shared.loop.now, question[:_REQUEST_BYTES]
+            self.client.heard_at = shared.loop.now
+            self.client.request = question[:_REQUEST_BYTES]
         self.server.unsent = greeting + question
         self.server.events = IN | OUT if self.server.unsent else IN
         shared.loop.pass_on(server.fileno(), self.server.events, self.server)
@@ -488,7 +492,8 @@ class Connection:
 
     def answer_hang_up(self) -> None:
         """Give the client of a domain status 502 in place of the replica's answer, and count that as its error."""
-        client, replica = self.client, self.replica
+        client = self.client
+        replica = self.replica
         took_s = self.shared.loop.now - client.heard_at
         replica.traffic.count_for_replica(replica.address, client.request, BAD_GATEWAY, took_s)
         if not client.is_forwarded:

@@ -197,7 +197,8 @@ class OpenPorts:
         if gate is not None:
             gate.keys = keys
             return
-        hosts, inherited = [wanted["host"]], self._inherited
+        hosts = [wanted["host"]]
+        inherited = self._inherited
         for number in (wanted["port"], *[0] * TRIES):
             try:
                 (listener,) = open_sockets(hosts, number, "tcp", inherited=inherited)

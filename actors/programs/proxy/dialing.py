@@ -63,7 +63,8 @@ class Dialer:
     def sticky(self, group: str, tried: tuple[Replica, ...] = ()) -> Replica | None:
         """Choose the replica for a group with sticky sessions, among the replicas that answer."""
         self.has_groups = True
-        silent, now = self.shared.probes.silent, self.loop.now
+        silent = self.shared.probes.silent
+        now = self.loop.now
         answering = [
             replica for replica in self.replicas.current if replica.address not in silent and replica.avoid_until <= now
         ]
@@ -87,7 +88,8 @@ class Dialer:
 
     def try_waiting(self) -> None:
         """Try the waiting clients again, because a replica may have become reachable."""
-        waiting, self._waiting = self._waiting, []
+        waiting = self._waiting
+        self._waiting = []
         for dial in waiting:
             dial.go()
 
@@ -125,7 +127,8 @@ class Dialer:
 
     def close(self) -> None:
         """Give up on the waiting clients, who will never get a replica now that the port is closed."""
-        waiting, self._waiting = self._waiting, []
+        waiting = self._waiting
+        self._waiting = []
         for dial in (*waiting, *self._dialing):
             dial.give_up()
 
@@ -209,7 +212,8 @@ class _Dial:
 
     def _forward(self, gate: Stream) -> None:
         assert self.replica is not None and self.replica.pass_ is not None
-        loop, tunnels = self.dialer.loop, self.dialer.shared.tunnels
+        loop = self.dialer.loop
+        tunnels = self.dialer.shared.tunnels
         self.socket = None
         self.forwarding = Forwarding(loop, tunnels, gate, self.replica.pass_, _introduction(self.client))
         loop.pass_on(gate.fileno(), IN, self)
@@ -297,7 +301,8 @@ def _introduction(client: Stream) -> bytes:
     assert isinstance(client, socket.socket)
     family = "TCP6" if client.family == socket.AF_INET6 else "TCP4"
     try:
-        (source, source_port), (target, port) = client.getpeername()[:2], client.getsockname()[:2]
+        (source, source_port) = client.getpeername()[:2]
+        (target, port) = client.getsockname()[:2]
     except OSError:
         return b"PROXY UNKNOWN\r\n"
     return f"PROXY {family} {source} {target} {source_port} {port}\r\n".encode()

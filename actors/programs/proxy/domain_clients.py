@@ -87,7 +87,9 @@ class BadGateway:
     reset the connection, and the answer would be lost."""
 
     def __init__(self, loop: Loop, budget: Budget, client: Stream) -> None:
-        self._loop, self._budget, self._client = loop, budget, client
+        self._loop = loop
+        self._budget = budget
+        self._client = client
         self._is_closed = False
 
     def answer(self, request: bytes | bytearray, header: bytes) -> None:

@@ -189,7 +189,8 @@ class StreamPort:
 
     def _rescue(self, host: Replica) -> None:
         """Rescue the clients of a silent host, because nothing else would tell them that it will not answer."""
-        unreachable_s, has_better = self._shared.probes.unreachable_s(host), self.replicas.has_better(host)
+        unreachable_s = self._shared.probes.unreachable_s(host)
+        has_better = self.replicas.has_better(host)
         for connection in tuple(host.sessions):
             if has_better or unreachable_s >= UNANSWERED_S:
                 if connection.is_unused():

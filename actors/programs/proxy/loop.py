@@ -140,7 +140,8 @@ class Loop:
                         self.remove(fd)
         self._is_handling = False
         if self._closing:
-            closing, self._closing = self._closing, []
+            closing = self._closing
+            self._closing = []
             for socket in closing:
                 socket.close()
         while self._timers and self._timers[0][0] <= self.now:

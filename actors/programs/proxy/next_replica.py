@@ -86,7 +86,8 @@ class PortReplicas:
         """Set the name of the published port. If the port now belongs to another service, its traffic is counted from
         0."""
         if name != self.name:
-            self.name, self.traffic = name, Traffic()
+            self.name = name
+            self.traffic = Traffic()
             for replica in (*self.current, *self.leaving):
                 replica.traffic = self.traffic
 

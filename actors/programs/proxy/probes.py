@@ -33,7 +33,8 @@ class Probes:
 
     def ask(self, replicas: Iterable[Replica]) -> None:
         """Run one round of probes, given the replicas of all ports."""
-        before, self._targets = self._targets, {}
+        before = self._targets
+        self._targets = {}
         for replica in replicas:
             is_used_host = replica.pass_ is not None and (replica.sessions or replica.dials)
             if (is_used_host or replica.address in self.silent) and replica.address not in self._targets:
@@ -121,7 +122,8 @@ class _Probe:
                 error = reset.errno or 0
             self._end(error)
         else:
-            self._is_connected, self._target.unreached = True, 0
+            self._is_connected = True
+            self._target.unreached = 0
             self._target.loop.change(self._socket.fileno(), IN)
 
     def _end(self, error: int) -> None:

@@ -26,7 +26,8 @@ def open_pulse(shared: Shared) -> int:
 
 class _Request:
     def __init__(self, loop: Loop, client: socket.socket) -> None:
-        self._loop, self._client = loop, client
+        self._loop = loop
+        self._client = client
 
     def wait(self) -> None:
         self._loop.add(self._client.fileno(), IN, self)

@@ -29,7 +29,9 @@ class Predecessor:
     """Receives clients until the previous proxy has ended."""
 
     def __init__(self, loop: Loop, channel: socket.socket, adopt: Callable[[PortKey, socket.socket], None]) -> None:
-        self._loop, self._channel, self._adopt = loop, channel, adopt
+        self._loop = loop
+        self._channel = channel
+        self._adopt = adopt
         loop.add(channel.fileno(), IN, self)
 
     def ready(self, events: int) -> None:

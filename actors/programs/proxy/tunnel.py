@@ -76,7 +76,8 @@ class Tunnel:
 
     def take_peeked(self) -> bytes:
         """Take the data that was peeked at, because the loop will not report it again."""
-        data, self._peeked = self._peeked, b""
+        data = self._peeked
+        self._peeked = b""
         return data
 
     def send(self, data: bytes | memoryview, kind: bytes = _DATA) -> int:

@@ -27,7 +27,8 @@ class EngineChannels:
         seen = next((replica for key, replica in current.items() if (key.cluster, key.task) == asked), None)
         if seen is None:
             return
-        channel, problem = "", ""
+        channel = ""
+        problem = ""
         try:
             channel = self._started(seen, request)
         except EngineRefused as error:

@@ -55,7 +55,8 @@ class ChannelSession(Actor):
         """Turns with the time at which they are answered in any case."""
 
     def on_start(self) -> None:
-        name, system = self.context.name, self.context.system
+        name = self.context.name
+        system = self.context.system
         # The replica's end has a thread of its own, so it has to send through the system, not through the context.
         self._buffers = ChannelBuffers(lambda: system.send(name, _News()))
         self._heard_ns = self.context.now_ns()
@@ -103,7 +104,8 @@ class ChannelSession(Actor):
         if (message.cluster, message.task) != (self._cluster, self._seen.key.task):
             self._send(message, None)
             return
-        now_ns, turn = self.context.now_ns(), message.turn
+        now_ns = self.context.now_ns()
+        turn = message.turn
         self._heard_ns = now_ns
         if self._end is not None:
             if turn.rows and turn.columns:
@@ -122,7 +124,8 @@ class ChannelSession(Actor):
 
     def _answer(self) -> None:
         """Answer the turns that have what they wait for, or have waited long enough."""
-        now_ns, waiting = self.context.now_ns(), []
+        now_ns = self.context.now_ns()
+        waiting = []
         for message, due_ns in self._waiting:
             try:
                 value = self._result(message, is_due=now_ns >= due_ns)
@@ -136,7 +139,8 @@ class ChannelSession(Actor):
         self._waiting = waiting
 
     def _result(self, message: TakeTurn, *, is_due: bool) -> dict[str, Any] | None:
-        buffers, turn = self._buffers, message.turn
+        buffers = self._buffers
+        turn = message.turn
         is_taken = buffers.put(turn.offset, turn.input, ends=turn.ends_input)
         # Read first: nothing is added once there is an exit code.
         exit_code = buffers.exit_code

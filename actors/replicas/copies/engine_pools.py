@@ -124,7 +124,9 @@ class EnginePools:
         return max(own, key=lambda assigned: assigned.version, default=None)
 
     def _set_note(self, stack: str, note: PoolNote) -> None:
-        local, order, now_ms = self._pools.get(stack), note.order, self._now_ms()
+        local = self._pools.get(stack)
+        order = note.order
+        now_ms = self._now_ms()
         if local is None or order is None or local.note.order is None or local.note.order.epoch != order.epoch:
             local = self._pools[stack] = _LocalPool(local.status if local else PoolStatus(stack=stack), now_ms)
         local.note = note
@@ -136,7 +138,8 @@ class EnginePools:
             self._context.after(0.0, _Tick())
 
     def _instruct_keeper(self, stack: str) -> None:
-        context, pools = self._context, self._runtime.pools
+        context = self._context
+        pools = self._runtime.pools
         if pools is not None:
             with suppress(NameTaken):
                 context.spawn(PoolKeeper, _keeper_of(stack), context.name, pools, stack, restart=Restart.never())
@@ -199,7 +202,8 @@ class EnginePools:
 
     def _begin_shutdown(self, request: MachineStops) -> None:
         """Begin to hand the pools over. Targets are told directly, too, because there may be no leader."""
-        is_new, self._shutdown = self._shutdown is None, request
+        is_new = self._shutdown is None
+        self._shutdown = request
         if is_new:
             self._shutdown_ms = self._now_ms()
             for local, order in self._list_ordered():
@@ -210,14 +214,17 @@ class EnginePools:
         self._report_pools()
 
     def _finish_shutdown(self) -> None:
-        waited_ms, ordered = self._now_ms() - self._shutdown_ms, self._list_ordered()
+        waited_ms = self._now_ms() - self._shutdown_ms
+        ordered = self._list_ordered()
         if self._shutdown and not any(needs_host(order, local.status, waited_ms) for local, order in ordered):
             self._shutdown.then()
 
     # -- leases
 
     def _tick(self) -> None:
-        context, now_ms, ordered = self._context, self._now_ms(), self._list_ordered()
+        context = self._context
+        now_ms = self._now_ms()
+        ordered = self._list_ordered()
         self._notice_stall(now_ms)
         silence_ms = 0
         for local, order in ordered:
@@ -238,7 +245,8 @@ class EnginePools:
 
     def _notice_stall(self, now_ms: int) -> None:
         """Notice that this server was frozen. That counts as a stop, so it continues like a server that starts."""
-        stalled_ms, self._awake_ms = now_ms - self._awake_ms, now_ms
+        stalled_ms = now_ms - self._awake_ms
+        self._awake_ms = now_ms
         if stalled_ms < leases.LOST_MS:
             return
         for local in self._pools.values():
@@ -300,7 +308,9 @@ class EnginePools:
     def _tell_fence(self) -> None:
         """Publish the leases for the fence program, in case this server ends, and the fenced stacks for the status, in
         case there is no leader."""
-        hosts, pools, now_ms = self._hosts, self._runtime.pools, self._now_ms()
+        hosts = self._hosts
+        pools = self._runtime.pools
+        now_ms = self._now_ms()
         if hosts is None or pools is None:
             return
         self._notice_stall(now_ms)
@@ -363,7 +373,8 @@ class EnginePools:
     # -- reports
 
     def _take_status(self, local: _LocalPool, status: PoolStatus) -> None:
-        before, local.status = local.status, status
+        before = local.status
+        local.status = status
         if status.newest != before.newest:
             local.promise.renew_promise(self._now_ms())
         if (status.epoch, status.volumes) != (before.epoch, before.volumes):
@@ -372,7 +383,9 @@ class EnginePools:
         self._report_pools()
 
     def _report_pools(self) -> None:
-        context, now_ms, assigned = self._context, self._now_ms(), self._find_assignments()
+        context = self._context
+        now_ms = self._now_ms()
+        assigned = self._find_assignments()
         wall_ms = context.wall_ns() // NS_PER_MS
         self._notice_stall(now_ms)
         statuses = [

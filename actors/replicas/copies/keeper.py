@@ -53,7 +53,9 @@ class PoolKeeper(Actor):
 
     def __init__(self, engine: str, pools: RuntimePools, stack: str) -> None:
         super().__init__()
-        self._engine, self._pools, self._stack = engine, pools, stack
+        self._engine = engine
+        self._pools = pools
+        self._stack = stack
         self._note = PoolNote()
         self._stored: PoolNote | None = None
         self._ordered_ns = 0
@@ -102,11 +104,13 @@ class PoolKeeper(Actor):
         self._timers[type(message)] = self.context.after(delay_s, message)
 
     def _take_note(self, note: PoolNote) -> None:
-        before, order = self._note.order, note.order
+        before = self._note.order
+        order = note.order
         if before is None or order is None or (before.epoch, before.role) != (order.epoch, order.role):
             self._end_transfers()
         if order != before:
-            self._ordered_ns, self._status = self.context.now_ns(), replace(self._status, is_done=False, failure="")
+            self._ordered_ns = self.context.now_ns()
+            self._status = replace(self._status, is_done=False, failure="")
         self._note = note
         self._schedule(_Round(), 0.0)
 

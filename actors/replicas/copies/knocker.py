@@ -25,7 +25,9 @@ class Knocker(Actor):
 
     def __init__(self, engine: str, hosts: HostTable, host: str) -> None:
         super().__init__()
-        self._engine, self._hosts, self._host = engine, hosts, host
+        self._engine = engine
+        self._hosts = hosts
+        self._host = host
 
     def on_start(self) -> None:
         self.context.after(0.0, Message())

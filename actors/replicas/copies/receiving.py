@@ -23,7 +23,9 @@ class SnapshotReceiver:
     """The part of a PoolKeeper that receives snapshots, for one epoch."""
 
     def __init__(self, context: Context, pools: RuntimePools, stack: str, contents: PoolContents) -> None:
-        self._context, self._pools, self._stack = context, pools, stack
+        self._context = context
+        self._pools = pools
+        self._stack = stack
         self.contents = contents
         self.problem = ""
         self.current_ms: dict[SnapshotId, int] = {}
@@ -41,9 +43,11 @@ class SnapshotReceiver:
         change once a second."""
         now_ns = self._context.now_ns()
         if self._program is None or self._offer is None:
-            self._progress, self._measured_ns = (0, None), now_ns
+            self._progress = (0, None)
+            self._measured_ns = now_ns
         elif now_ns - self._measured_ns >= NS_PER_S:
-            done_mib, self._measured_ns = self._bytes >> 20, now_ns
+            done_mib = self._bytes >> 20
+            self._measured_ns = now_ns
             self._progress = done_mib, None if self._base else max(done_mib, self._offer.used_mib)
         return self._progress
 
@@ -53,7 +57,9 @@ class SnapshotReceiver:
         with self._answering():
             if self._offer is None or self._offer.session != offer.session:
                 self.close()
-                self._offer, self._taken, self._has_arrived = offer, 0, False
+                self._offer = offer
+                self._taken = 0
+                self._has_arrived = False
                 self.contents = self._pools.open(self._stack)
                 if not offer.has_begun and str(offer.snapshot) not in self.contents.snapshots:
                     self._start_program(offer)
@@ -64,7 +70,8 @@ class SnapshotReceiver:
         # A complete copy shares nothing with the previous one, which stays until it has arrived.
         self._pools.reserve(self._stack, offer.used_mib + (0 if self._base else self.contents.used_mib))
         self._program = self._pools.receive(self._stack, str(offer.snapshot))
-        self._bytes, self._measured_ns = 0, self._context.now_ns()
+        self._bytes = 0
+        self._measured_ns = self._context.now_ns()
 
     def take_chunk(self, chunk: VolumeChunk) -> None:
         """Write a chunk. If an earlier chunk was lost, this one is ignored, and both are sent again."""
@@ -73,7 +80,8 @@ class SnapshotReceiver:
                 if self._program is not None and chunk.number == self._taken:
                     self._program.write(chunk.data)
                     self._bytes += len(chunk.data)
-                    self._taken, self._has_arrived = self._taken + 1, not chunk.data
+                    self._taken = self._taken + 1
+                    self._has_arrived = not chunk.data
 
     def finish_transfer(self) -> bool:
         """Confirm a snapshot once it is on the disk. Returns whether that still has to be waited for."""
@@ -82,7 +90,8 @@ class SnapshotReceiver:
         with self._answering():
             if self._program.frame(READ_S) is not None:
                 self.close()
-                self.problem, self._failures = "", 0
+                self.problem = ""
+                self._failures = 0
                 self.contents = self._pools.open(self._stack)
                 # The base stays, in case the source does not learn of its successor.
                 older = [str(snapshot) for snapshot in list_snapshots(self.contents)[:-1] if snapshot != self._base]
@@ -115,6 +124,7 @@ class SnapshotReceiver:
         self._context.send(self._offer.reply_to, SnapshotTaken(progress=progress, base=self._base))
 
     def close(self) -> None:
-        program, self._program = self._program, None
+        program = self._program
+        self._program = None
         if program is not None:
             program.close()

@@ -15,8 +15,10 @@ def list_snapshots(contents: PoolContents) -> list[SnapshotId]:
 
 def assume_role(pools: RuntimePools, order: PoolOrder, copied: SnapshotId | None) -> PoolContents:
     """Give the source live data, and take it from any other host. The new source is known to have `copied`."""
-    name, contents = order.stack, pools.open(order.stack)
-    snapshots, is_source = list_snapshots(contents), order.role == "source"
+    name = order.stack
+    contents = pools.open(order.stack)
+    snapshots = list_snapshots(contents)
+    is_source = order.role == "source"
     own = [snapshot for snapshot in snapshots if snapshot.pool == order.id]
     if own == snapshots and contents.epoch == (order.epoch if is_source else None):
         return contents

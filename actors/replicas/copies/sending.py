@@ -26,7 +26,9 @@ class _Transfer:
     """One snapshot on its way to the keeper `to`. There is no program until the keeper has chosen a base."""
 
     def __init__(self, to: str, offer: OfferSnapshot, now_ns: int) -> None:
-        self.to, self.offer, self.heard_ns = to, offer, now_ns
+        self.to = to
+        self.offer = offer
+        self.heard_ns = now_ns
         self.chunks = ConfirmedChunks(offer.session)
         self.program: CopyProgram | None = None
         self.is_read = False
@@ -40,7 +42,9 @@ class SnapshotSender:
     """The part of a PoolKeeper that sends snapshots, for one epoch. Targets are given by their hosts."""
 
     def __init__(self, context: Context, pools: RuntimePools, stack: str, contents: PoolContents) -> None:
-        self._context, self._pools, self._stack = context, pools, stack
+        self._context = context
+        self._pools = pools
+        self._stack = stack
         self._snapshots = list_snapshots(contents)
         self._inherited = tuple(self._snapshots)
         """Any of these may be the base of a target that has not answered yet."""
@@ -63,7 +67,8 @@ class SnapshotSender:
 
     def begin_round(self, order: PoolOrder, contents: PoolContents) -> None:
         """Offer a current snapshot to all targets that are not busy with an earlier one."""
-        self._snapshots, self._used_mib = list_snapshots(contents), contents.used_mib
+        self._snapshots = list_snapshots(contents)
+        self._used_mib = contents.used_mib
         self._problems = {host: problem for host, problem in self._problems.items() if host in order.targets}
         for host in [
             host for host, transfer in self._transfers.items() if host not in order.targets or not transfer.program
@@ -102,7 +107,8 @@ class SnapshotSender:
             self._snapshots = [snapshot for snapshot in self._snapshots if snapshot in needed]
 
     def _offer_newest(self, host: str) -> None:
-        context, (*bases, newest) = self._context, self._snapshots
+        context = self._context
+        (*bases, newest) = self._snapshots
         self._session = max(self._session + 1, context.wall_ns())
         offer = OfferSnapshot(
             reply_to=context.name,

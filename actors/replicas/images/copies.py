@@ -106,7 +106,8 @@ class ImageCopies:
     def _others(self) -> tuple[str, ...]:
         """List the engines to ask for images. Whoever controls a worker must not be able to choose what runs on other
         hosts."""
-        context, name = self._context, engine_actor(self._kind)
+        context = self._context
+        name = engine_actor(self._kind)
         own = (name,) if context.name != name and context.is_alive(name) else ()
         if self._hosts is None:
             return own

@@ -155,7 +155,8 @@ class EngineImages:
     def _status_of(self, replica: DesiredReplica) -> Iterator[ImageStatus]:
         """Report whether a version that will run here soon has its image on this machine. Nothing while it is being
         pulled."""
-        image, refusal = self.keeper.image_here(replica), self.keeper.refusal(replica)
+        image = self.keeper.image_here(replica)
+        refusal = self.keeper.refusal(replica)
         if image is not None:
             yield ImageStatus(service=replica.service, version=replica.version, image=image)
         elif replica.is_spare and not self._has_room():

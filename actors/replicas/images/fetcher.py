@@ -222,7 +222,8 @@ class ImageFetcher(VolumeReceiver):
             self._answer(problem)
         if self._program is not None:
             self._program.close()
-        self._program, self._session = None, 0
+        self._program = None
+        self._session = 0
         self._try_next()
 
     def _end(self, image: str = "") -> None:

@@ -44,7 +44,8 @@ class ImageInventory:
 
     def examine_images(self) -> None:
         """Ask the engine about new images with a digest, and from time to time about images without a replica."""
-        table, now_ns = self._table, self._context.now_ns()
+        table = self._table
+        now_ns = self._context.now_ns()
         used = {
             replica.image: replica
             for key, replica in table.wanted.items()

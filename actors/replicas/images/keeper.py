@@ -61,7 +61,8 @@ class ImageKeeper:
         if replica.kind != "container" or replica.image:
             return True
         version = replica.service_version
-        name, kept = replica.spec.image, replica.kept_image
+        name = replica.spec.image
+        kept = replica.kept_image
         pinned_as = msgspec.structs.replace(replica, image=kept)
         if replica.awaits_lookup or (kept and not self.has(pinned_as)):
             return False

@@ -42,7 +42,8 @@ class NewestImages:
 
     def _look_up(self, lookup: ImageLookup, cluster: str, done: _Done) -> None:
         """Answer with an image that the user has brought, or else with the one that the service has."""
-        spec, pinned = lookup.template.spec, lookup.template.image
+        spec = lookup.template.spec
+        pinned = lookup.template.image
         if spec.pull_policy == "always" or not lookup.brought:
             self._sources.look_up(spec, pinned, cluster, done)
             return

@@ -120,7 +120,8 @@ class Pulls:
         room = min(MAX_CALLS - len(running), MAX_NEW_CALLS - sum(not pull.is_download for pull in running))
         for pull in waiting[:room]:
             self._last_ref += 1
-            pull.ref, request = self._last_ref, pull.requests[0]
+            request = pull.requests[0]
+            pull.ref = self._last_ref
             worker = f"{self._worker_prefix}{pull.ref}"
             self._spawn_worker(worker)
             arguments = request.spec, pull.control, *request.arguments

@@ -114,7 +114,8 @@ class ImageUploads:
         if surveyed.problem:
             self._answer(request, error=surveyed.reason)
             return
-        context, survey = self._context, surveyed.value
+        context = self._context
+        survey = surveyed.value
         self._end_earlier(request.owner, upload.id)
         if problem := self._explain_refusal(request, survey.disk):
             self._answer(request, error=problem)
@@ -138,7 +139,8 @@ class ImageUploads:
                 context.send(name, StopUpload())
 
     def _explain_refusal(self, request: OpenUpload, disk: Disk | None) -> str:
-        running, size = self._list_running(), sum(request.sizes)
+        running = self._list_running()
+        size = sum(request.sizes)
         if len(running) >= MAX_RECEIVERS:
             return f"the host is receiving {MAX_RECEIVERS} other images; try again in a few minutes"
         own = [upload.size for upload in (*running, *self._undeployed.values()) if upload.owner == request.owner]

@@ -102,7 +102,8 @@ class VolumeJobs:
 
     def _remove(self, cluster: str, work: _Work) -> None:
         def done(problem: str) -> None:
-            work.is_busy, work.again_ns = False, self._now_ns() + ns_from_s(AGAIN_S)
+            work.is_busy = False
+            work.again_ns = self._now_ns() + ns_from_s(AGAIN_S)
             self._note(work, problem=problem, has_ended=not problem)
 
         if self._is_wanted(cluster, work.job.volume):
@@ -118,7 +119,8 @@ class VolumeJobs:
 
     def _examine(self, work: _Work) -> None:
         def done(result: CallResult[str]) -> None:
-            work.is_busy, work.again_ns = False, self._now_ns() + ns_from_s(EXAMINE_S)
+            work.is_busy = False
+            work.again_ns = self._now_ns() + ns_from_s(EXAMINE_S)
             if not result.problem and result.value != work.status.fingerprint:
                 work.status = msgspec.structs.replace(work.status, fingerprint=result.value)
                 self._changed()
@@ -129,7 +131,8 @@ class VolumeJobs:
     def _back_up(self, cluster: str, work: _Work, settings: VolumeBackup) -> None:
         def done(status: VolumeJobStatus) -> None:
             again_s = AGAIN_S if work.job.kind == "restore" or work.job.release else REPOSITORY_AGAIN_S
-            work.is_busy, work.again_ns = False, self._now_ns() + ns_from_s(again_s)
+            work.is_busy = False
+            work.again_ns = self._now_ns() + ns_from_s(again_s)
             if not status.has_ended:
                 is_stuck = self._now_ns() - work.began_ns >= ns_from_s(STUCK_S)
                 work.obstacle = status.problem if is_stuck else ""
@@ -241,5 +244,6 @@ def _continue(work: _Work | None, job: VolumeJob, now_ns: int) -> _Work:
         status = VolumeJobStatus(id=job.id, volume=job.volume, round=job.round, has_ended=False)
         return _Work(job=job, status=status, began_ns=now_ns)
     if work.job != job:
-        work.job, work.again_ns = job, 0
+        work.job = job
+        work.again_ns = 0
     return work

@@ -80,7 +80,8 @@ class VolumeReceiver(Actor):
     def _open(self, request: ReceiveVolume) -> None:
         self._heard_ns = self.context.now_ns()
         if request.session != self._session:
-            self._sender, self._session = request.reply_to, request.session
+            self._sender = request.reply_to
+            self._session = request.session
             self._taken = self._rounds = self._arrived = 0
             if self._program is not None:
                 self._program.close()

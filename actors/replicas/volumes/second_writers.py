@@ -56,7 +56,8 @@ class SecondWriters:
         """Handle its own timer. Returns False for all other messages."""
         if not isinstance(message, _LookForWriters):
             return False
-        self._is_due, exclusive = False, self._list_exclusive()
+        exclusive = self._list_exclusive()
+        self._is_due = False
 
         def done(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
             if not result.problem:

@@ -130,7 +130,8 @@ class VolumeSender(Actor):
             self._program.close()
 
     def _begin(self, message: SendRound) -> None:
-        is_first, self._round = self._program is None, message.round
+        is_first = self._program is None
+        self._round = message.round
         if self._program is None:
             if message.round > message.first_round:
                 raise _Interrupted
@@ -138,7 +139,8 @@ class VolumeSender(Actor):
             self._heard_ns = self.context.now_ns()
             self._look()
         self._rounds += 1
-        self._done, self._is_under_way = 0, True
+        self._done = 0
+        self._is_under_way = True
         if not is_first:
             self._total_mib = None
         self._program.write(b"r")
@@ -174,7 +176,8 @@ class VolumeSender(Actor):
             raise EngineRefused(f"{self._target.node}: {message.problem}")
         if message.is_interrupted:
             raise _Interrupted
-        self._heard_ns, self._is_ready = self.context.now_ns(), True
+        self._heard_ns = self.context.now_ns()
+        self._is_ready = True
         self._done += self._chunks.confirm(message, self.context.now_ns())
         if self._is_under_way and message.rounds >= self._rounds:
             self._is_under_way = False

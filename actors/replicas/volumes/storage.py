@@ -98,7 +98,8 @@ class EngineStorage:
 
     def expect_volumes(self) -> None:
         """Read the names of volumes with the next list, because a replica may have created some."""
-        self._names_ns, self._listed_with = 0, ()
+        self._names_ns = 0
+        self._listed_with = ()
 
     def _read_names(self, then: Callable[[bool], None]) -> None:
         """Read the names of volumes. `then` is told whether the engine has answered."""

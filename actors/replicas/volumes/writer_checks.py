@@ -102,7 +102,8 @@ class WriterChecks:
             return False
         if _is_of_same_stack(writer, wanted) and writer.service == wanted.service:
             return True
-        other, files = self._table.wanted.get(writer.key), find_database_files(wanted.spec, wanted.stack)
+        other = self._table.wanted.get(writer.key)
+        files = find_database_files(wanted.spec, wanted.stack)
         if other is None or files is None:
             return False
         return files.is_served_by(find_database_files(other.spec, other.stack))
@@ -120,7 +121,8 @@ class WriterChecks:
 
     def _is_leaving(self, writer: VolumeWriter, wanted: DesiredReplica) -> bool:
         """Check whether this Engine is stopping the writer."""
-        key, table = writer.key, self._table
+        key = writer.key
+        table = self._table
         if key is None or key.home != wanted.key.home or key in table.wanted:
             return False
         if key.cluster in table.removed_clusters:

@@ -143,7 +143,9 @@ class Transfer:
 
     def _move(self, end: End) -> int:
         """Move bytes in both directions until the end, and return the exit code."""
-        outputs, sink, buffers = dict(end.outputs), end.input, self._buffers
+        outputs = dict(end.outputs)
+        sink = end.input
+        buffers = self._buffers
         look_ms = _FIRST_LOOK_MS
         while not self._is_closed:
             while self._orders:
@@ -255,7 +257,8 @@ class SocketStream:
 
     def read(self) -> bytes | None:
         if self._read or self._has_ended:
-            data, self._read = self._read, b""
+            data = self._read
+            self._read = b""
             return data
         try:
             return self._connection.recv(_CHUNK)

@@ -137,7 +137,8 @@ class ProcessCommand:
             if time.monotonic() > end_s:
                 if number == signals.SIGKILL:
                     break  # It hangs in the kernel, for example on a network disk.
-                number, end_s = signals.SIGKILL, time.monotonic() + _HANG_UP_S
+                number = signals.SIGKILL
+                end_s = time.monotonic() + _HANG_UP_S
         self._process.poll()
 
 

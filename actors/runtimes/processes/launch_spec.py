@@ -186,7 +186,8 @@ def place_files(wanted: DesiredReplica, folder: Path, volumes: Path, owner: tupl
     _make_directory(folder / "root", owner)
     _make_directory(folder / "work", owner)
     for mount in wanted.spec.volumes:
-        place, link = _place_of(mount, wanted, folder, volumes), inside(folder, mount.target)
+        place = _place_of(mount, wanted, folder, volumes)
+        link = inside(folder, mount.target)
         if mount.type == "volume" and not mount.external:
             _make_directory(place, owner)
             if place.parent.parent == volumes / SLOTS:

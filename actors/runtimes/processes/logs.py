@@ -40,7 +40,8 @@ class ProcessLog:
     """The log of a replica, `log` in its folder."""
 
     def __init__(self, folder: Path, limits: Logging) -> None:
-        self._log, self._times = folder / "log", folder / "times"
+        self._log = folder / "log"
+        self._times = folder / "times"
         self._step = limits.max_size_mib * _MIB // (1 if limits.max_files > 1 else 2)
         self._most = limits.max_size_mib * _MIB * limits.max_files
         self._lock = Lock()
@@ -86,7 +87,8 @@ class ProcessLog:
         with open(self._log, "rb+") as log:
             if not _free(log.fileno(), end):
                 log.truncate(0)
-                end, marks = 0, []
+                end = 0
+                marks = []
         replace_file(self._times, b"".join(_MARK.pack(*mark) for mark in [(end, 0), *marks]))
 
     def has_lost_lines(self) -> bool:
@@ -101,7 +103,8 @@ class ProcessLog:
     def _unstored_marks(self) -> list[tuple[int, int]]:
         """Return the marks, including the one that could not be written."""
         marks = (self._marks() if self._times.exists() else []) or [(0, 0)]
-        now, (size, time_ns) = os.stat(self._log), marks[-1]
+        now = os.stat(self._log)
+        (size, time_ns) = marks[-1]
         return [*marks, (now.st_size, max(now.st_mtime_ns, time_ns + 1))] if now.st_size > size else marks
 
     def _marks(self) -> list[tuple[int, int]]:
@@ -124,7 +127,9 @@ class ProcessLog:
                 if start == end or (not is_cut and (start == after or text.count(b"\n", begin) >= (tail or 0))):
                     break
         *whole, unfinished = text[begin:].split(b"\n")
-        position, sizes, found = offset + begin, [size for size, _ in marks], list[OutputLine]()
+        position = offset + begin
+        sizes = [size for size, _ in marks]
+        found = list[OutputLine]()
         for line in [*whole, unfinished] if has_ended and unfinished else whole:
             position = min(position + len(line) + 1, offset + len(text))
             if position > after:
@@ -138,7 +143,8 @@ class ProcessLog:
         with self._lock:
             marks = self._marks() if self._try_mark() else self._unstored_marks()
         sizes = [size for size, _ in marks]
-        after, end = max(size for size, time_ns in marks if time_ns <= since_ns), sizes[-1]
+        after = max(size for size, time_ns in marks if time_ns <= since_ns)
+        end = sizes[-1]
         if after == end:
             return
         with open(self._log, "rb") as log:
@@ -150,7 +156,8 @@ class ProcessLog:
                 if not text or (b"\0" in text and self._marks()[0][0] > position):
                     raise EngineRefused("it was rotated faster than it was read")
                 *rows, unfinished = text.split(b"\n")
-                text_end, block = position + len(text), []
+                text_end = position + len(text)
+                block = []
                 if unfinished and (has_ended or text_end < end):
                     rows.append(unfinished)
                 for row in rows:

@@ -176,7 +176,8 @@ class ProcessRuntime:
             return None  # The replica is being removed.
 
     def _described(self, id: str) -> ObservedReplica | None:
-        replica, folder = self._read(id), self._folder / id
+        replica = self._read(id)
+        folder = self._folder / id
         if replica is None or replica.key.home != self._home:
             return None
         state, exit_code = _state(folder)
@@ -275,7 +276,8 @@ class ProcessRuntime:
         refuse_what_needs_a_container(spec)
         signal_number(spec.stop_signal or "SIGTERM")
         id = f"{quote(wanted.key.cluster, safe='')}-{wanted.key.task}"
-        folder, new = self._folder / id, self._folder / f"new-{id}"
+        folder = self._folder / id
+        new = self._folder / f"new-{id}"
         if folder.exists():
             raise EngineConflict(f"replica {id} exists already")
         if new.exists():
@@ -322,7 +324,8 @@ class ProcessRuntime:
         return tuple(found)
 
     def start(self, id: str) -> None:
-        folder, replica = self._folder / id, self._known(id)
+        folder = self._folder / id
+        replica = self._known(id)
         launch = replica.launch
         argv, env, cwd = launch.argv, launch.env, launch.cwd
         if launch.needs_launcher:
@@ -392,7 +395,8 @@ class ProcessRuntime:
         self._reap()
 
     def why_ended(self, id: str) -> str:
-        folder, replica = self._folder / id, self._known(id)
+        folder = self._folder / id
+        replica = self._known(id)
         _, exit_code = _state(folder)
         lines = self._log(id, replica).lines(tail=SEARCHED_LINES, has_ended=True)
         return why_ended(exit_code, lines, memory=OutOfMemory() if (folder / "oom").exists() else None)
@@ -506,7 +510,9 @@ class ProcessRuntime:
 
     def usage(self, ids: tuple[str, ...]) -> dict[str, ReplicaUsage]:
         groups = {id: process.group for id in ids if (process := _process(self._folder / id))}
-        now, used, found = time.monotonic(), group_usage(frozenset(groups.values())), dict[str, ReplicaUsage]()
+        now = time.monotonic()
+        used = group_usage(frozenset(groups.values()))
+        found = dict[str, ReplicaUsage]()
         for id, group in groups.items():
             if group not in used:
                 continue
@@ -615,7 +621,8 @@ def _private(path: str, flags: int) -> int:
 
 def _until(limit_s: float) -> Iterator[None]:
     """Repeat every few milliseconds until the time is over."""
-    end_s, wait_s = time.monotonic() + limit_s, 0.002
+    end_s = time.monotonic() + limit_s
+    wait_s = 0.002
     while time.monotonic() < end_s:
         yield
         time.sleep(wait_s)

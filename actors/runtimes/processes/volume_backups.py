@@ -89,7 +89,8 @@ class LocalPlace:
         self.files: tuple[int, ...] = ()
         self.command: BackgroundCommand | None = None
         own = environment(task, task.settings.to) | {"PRIVATE": str(private.resolve()), "PYTHON": sys.executable}
-        self._variables, self._pause = {"HOME": str(Path.home()), **os.environ, **own}, pause
+        self._variables = {"HOME": str(Path.home()), **os.environ, **own}
+        self._pause = pause
 
     def start(self, words: Sequence[str], variables: Mapping[str, str]) -> BackgroundCommand:
         self.command = BackgroundCommand(words, {**self._variables, **variables}, files=self.files)

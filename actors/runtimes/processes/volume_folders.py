@@ -75,21 +75,19 @@ class VolumeFolders:
 
     def list_named(self) -> tuple[NamedVolume, ...]:
         """List the names of all named volumes, in order."""
-        return tuple([NamedVolume(name=name) for name in sorted(os.listdir(self._folder)) if name != SLOTS])
+        return tuple(NamedVolume(name=name) for name in sorted(os.listdir(self._folder)) if name != SLOTS)
 
     def measured(self) -> tuple[NamedVolume, ...]:
         """List all volumes with their last change, their sizes, and their users."""
         users = self._users()
         named = tuple(
-            [
-                NamedVolume(
-                    name=volume.name,
-                    created_s=(self._folder / volume.name).stat().st_ctime,
-                    size_mib=size_mib(self._folder / volume.name),
-                    users=tuple(dict.fromkeys(user.replica.service for user in users if volume.name in user.volumes)),
-                )
-                for volume in self.list_named()
-            ]
+            NamedVolume(
+                name=volume.name,
+                created_s=(self._folder / volume.name).stat().st_ctime,
+                size_mib=size_mib(self._folder / volume.name),
+                users=tuple(dict.fromkeys(user.replica.service for user in users if volume.name in user.volumes)),
+            )
+            for volume in self.list_named()
         )
         unused = {slot.name for slot in self.unused()}
         anonymous = []
@@ -140,7 +138,7 @@ class VolumeFolders:
         if task.kind == "restore" and (using := users()):
             raise EngineConflict(f"{using[0].replica.service} still uses {task.volume}")
         task.control.empty = tuple(
-            [volume for volume in task.anonymous if self._has_no_files(task.cluster, volume.service)]
+            volume for volume in task.anonymous if self._has_no_files(task.cluster, volume.service)
         )
         return self._backups.run(
             task, self._folder / task.volume, lambda: [user.group for user in users() if user.group]
@@ -192,7 +190,8 @@ class VolumeFolders:
             return self._slot_target(msgspec.json.decode(settings.labels[_SLOT], type=SlotFolder), mark)
         if "/" in name or name.startswith("."):
             raise EngineRefused(f"{name!r} is not the name of a volume")
-        folder, received = self._folder / name, self._received / name
+        folder = self._folder / name
+        received = self._received / name
         if not folder.exists():
             make_folder(self._received)
             replace_file(received, mark.encode())
@@ -252,9 +251,7 @@ class VolumeFolders:
         """List the names of the anonymous volumes of a slot. Raises EngineRefused rather than omit one."""
         files = self._folder.glob(f"{SLOTS}/{slot_prefix(service, str(slot))}*/slot.json")
         found = [_read_slot(file.parent) for file in files]
-        return tuple(
-            [data.name for data in found if (data.cluster, data.service, data.slot) == (cluster, service, slot)]
-        )
+        return tuple(data.name for data in found if (data.cluster, data.service, data.slot) == (cluster, service, slot))
 
     def _anonymous(self) -> list[SlotData]:
         """List the anonymous volumes whose owner is known. The others never count as unused, so their data is kept."""
@@ -267,7 +264,7 @@ class VolumeFolders:
     def unused(self) -> tuple[SlotData, ...]:
         """List the anonymous volumes whose (cluster, service, slot) has no replica."""
         used = [(replica.key.cluster, replica.service, replica.slot) for replica, *_ in self._users()]
-        return tuple([data for data in self._anonymous() if (data.cluster, data.service, data.slot) not in used])
+        return tuple(data for data in self._anonymous() if (data.cluster, data.service, data.slot) not in used)
 
     def remove_unused(self, names: Collection[str]) -> None:
         """Remove anonymous volumes."""

@@ -39,7 +39,7 @@ def back_up(repository: Repository) -> tuple[Snapshot, ...]:
     repository.open(may_create=True)
     with_room(repository, lambda: add_snapshot(repository, pauses=repository.task.settings.pause))
     if repository.task.release:  # A release is waiting, so the next ordinary backup deletes old ones.
-        return tuple([snapshot.as_backup() for snapshot in repository.snapshots().backups])
+        return tuple(snapshot.as_backup() for snapshot in repository.snapshots().backups)
     return apply_retention(repository)
 
 
@@ -87,7 +87,8 @@ def confirm_snapshot(repository: Repository, result: Result, indexes: set[str]) 
 
 
 def _copy(repository: Repository, tags: tuple[str, ...], what: str, limit: Limit) -> Result:
-    data, host = repository.place.data, repository.task.name
+    data = repository.place.data
+    host = repository.task.name
     words = ("backup", "--host", host, "--tag", ",".join(tags), "--exclude", f"{data}/.raftyard-new", data)
     return repository.restic(what, *words, limit=limit)
 

@@ -21,20 +21,21 @@ T = TypeVar("T")
 def apply_retention(repository: Repository, min_expired: int = 1) -> tuple[Snapshot, ...]:
     """Delete the backups that `keep` does not retain, if there are at least `min_expired`. Returns the remaining
     backups."""
-    listing, control = repository.snapshots(), repository.task.control
+    listing = repository.snapshots()
+    control = repository.task.control
     expired = _list_expired(repository, listing)
     if len(expired) >= min_expired:
         try:
             _forget(repository, expired)
             repository.prune()
-            return tuple([stored.as_backup() for stored in listing.backups if stored.id not in expired])
+            return tuple(stored.as_backup() for stored in listing.backups if stored.id not in expired)
         except EngineConflict:
             pass  # Another program is using the repository, so this is left to the next backup.
         except EngineRefused as error:
             control.cleanup_problem = "" if control.is_cancelled else str(error)
         with suppress(EngineRefused):  # Some may be gone nevertheless.
             listing = repository.snapshots()
-    return tuple([stored.as_backup() for stored in listing.backups])
+    return tuple(stored.as_backup() for stored in listing.backups)
 
 
 def with_room(repository: Repository, upload: Callable[[], T]) -> T:
@@ -43,7 +44,8 @@ def with_room(repository: Repository, upload: Callable[[], T]) -> T:
     try:
         return upload()
     except EngineRefused as error:
-        task, is_full = repository.task, output.may_be_full(str(error))
+        task = repository.task
+        is_full = output.may_be_full(str(error))
         if task.settings.keep == Keep() and is_full:
             raise EngineRefused(f"{error}; if the repository is full, add `keep` to delete old backups") from None
         if task.settings.keep == Keep() or task.is_read_only or task.control.is_cancelled:

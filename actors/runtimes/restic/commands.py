@@ -93,9 +93,11 @@ def finish(command: Command, what: str, limit: Limit, control: BackupControl) ->
                 command.stop()
                 raise EngineRefused(CANCELLED)
             if not limit.is_blind and now_s - measured_s >= _MEASURE_S:
-                measured_s, transferred = now_s, command.transferred()
+                transferred = command.transferred()
+                measured_s = now_s
                 if transferred is None or abs(transferred - mark) > _PROGRESS_BYTES:
-                    progress_s, mark = now_s, transferred or 0
+                    progress_s = now_s
+                    mark = transferred or 0
             if now_s - began_s >= limit.total_s:
                 raise TimeIsUp(f"{what} did not end within {_duration(limit.total_s)}", command.stop())
             if now_s - progress_s >= limit.idle_s:

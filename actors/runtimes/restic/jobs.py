@@ -63,4 +63,4 @@ def carry_out(task: BackupTask, place: Place, folder: Path) -> tuple[Snapshot, .
         if task.kind == "check":
             repository.read_back(task.snapshot)
             return None
-        return tuple([stored.as_backup() for stored in repository.snapshots().backups])
+        return tuple(stored.as_backup() for stored in repository.snapshots().backups)

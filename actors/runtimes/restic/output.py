@@ -64,7 +64,8 @@ class Stored(msgspec.Struct):
         return next((tag.partition("=")[2] for tag in self.tags if tag.startswith(f"{name}=")), "")
 
     def as_backup(self) -> Snapshot:
-        size, release = self.tag("mib"), self.tag("release")
+        size = self.tag("mib")
+        release = self.tag("release")
         return Snapshot(
             id=self.id[:8],
             time_ms=ms_of(self.time),
@@ -72,7 +73,7 @@ class Stored(msgspec.Struct):
             size_mib=int(size) if size.isdecimal() else None,
             is_replaced="replaced" in self.tags,
             history=self.tag("history"),
-            lacks=tuple([unquote(tag.removeprefix(LACKS)) for tag in self.tags if tag.startswith(LACKS)]),
+            lacks=tuple(unquote(tag.removeprefix(LACKS)) for tag in self.tags if tag.startswith(LACKS)),
             release=int(release) if release.isdecimal() and len(release) < 10 else 0,
             is_unsaved=UNSAVED in self.tags,
         )
@@ -91,7 +92,7 @@ def read_snapshots(output: str, name: str = "", project_name: str = "") -> Listi
     stored = msgspec.json.decode(output.strip().splitlines()[-1], type=list[Stored] | None) or []
     if project_name:
         stored = _select_directory(stored, name, project_name)
-    voided = tuple([snapshot.tag(VOIDS) for snapshot in stored if snapshot.tag(VOIDS)])
+    voided = tuple(snapshot.tag(VOIDS) for snapshot in stored if snapshot.tag(VOIDS))
     listing = Listing([], [])
     for snapshot in sorted(stored, key=lambda snapshot: ms_of(snapshot.time)):
         if UNFINISHED in snapshot.tags or snapshot.id.startswith(voided):

@@ -36,7 +36,8 @@ class Repository:
     again."""
 
     def __init__(self, place: Place, task: BackupTask) -> None:
-        self.place, self.task = place, task
+        self.place = place
+        self.task = task
         self.variables: dict[str, str] = {}
         """Added to the environment of commands."""
 

@@ -49,7 +49,7 @@ def restore(repository: Repository) -> tuple[Snapshot, ...] | None:
     except EngineRefused as error:
         raise EngineConflict(f"{error}; the data is incomplete until this succeeds") from None
     with suppress(EngineRefused):
-        return tuple([stored.as_backup() for stored in repository.snapshots().backups])
+        return tuple(stored.as_backup() for stored in repository.snapshots().backups)
     return None
 
 

@@ -27,7 +27,7 @@ def select_recent(snapshots: Sequence[Snapshot], keep: Keep, now_ms: int) -> tup
     """Select the backups that also stay while there is room. `last` alone is an exact number."""
     if keep == Keep(last=keep.last):
         return ()
-    return tuple([backup for backup in snapshots if now_ms - backup.time_ms < RECENT_MS])
+    return tuple(backup for backup in snapshots if now_ms - backup.time_ms < RECENT_MS)
 
 
 def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
@@ -38,7 +38,7 @@ def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
     backups = [snapshot for snapshot in snapshots if not snapshot.is_replaced]
     complete = [backup for backup in backups if not backup.lacks]
     staying = _select_ids(backups, keep) | _select_ids(complete, keep)
-    return tuple([snapshot for snapshot in snapshots if snapshot.is_replaced or snapshot.id in staying])
+    return tuple(snapshot for snapshot in snapshots if snapshot.is_replaced or snapshot.id in staying)
 
 
 def kept_with_releases(snapshots: Sequence[Snapshot], keep: Keep, held: Collection[str]) -> tuple[Snapshot, ...]:
@@ -47,7 +47,7 @@ def kept_with_releases(snapshots: Sequence[Snapshot], keep: Keep, held: Collecti
     ordinary = [snapshot for snapshot in snapshots if not snapshot.release]
     staying = {*held, *[snapshot.id for snapshot in kept(ordinary, keep)]}
     staying |= {snapshot.id for snapshot in kept(snapshots, keep) if snapshot.release}
-    return tuple([snapshot for snapshot in snapshots if snapshot.id in staying])
+    return tuple(snapshot for snapshot in snapshots if snapshot.id in staying)
 
 
 def _select_ids(backups: Sequence[Snapshot], keep: Keep) -> set[str]:

@@ -24,12 +24,13 @@ def store_text(repository: Repository) -> tuple[Snapshot, ...]:
         part = task.text[start : start + MAX_PART]
         file = repository.checked(repository.script(_APPEND, "preparing the copy", secret=part))
     id = with_room(repository, lambda: _upload_file(repository, file))
-    return tuple([backup for backup in apply_retention(repository, MIN_EXPIRED) if id.startswith(backup.id)])
+    return tuple(backup for backup in apply_retention(repository, MIN_EXPIRED) if id.startswith(backup.id))
 
 
 def _upload_file(repository: Repository, file: str) -> str:
     task = repository.task
-    indexes, tags = repository.ids("index"), f"raftyard,node={task.node},history={task.history}"
+    indexes = repository.ids("index")
+    tags = f"raftyard,node={task.node},history={task.history}"
     result = repository.restic("the upload", "backup", "--force", "--host", task.name, "--tag", tags, file)
     return confirm_snapshot(repository, result, indexes)
 

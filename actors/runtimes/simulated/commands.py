@@ -127,7 +127,8 @@ class SimulatedEnd:
         elif key == _CTRL_D:
             self._end_of_input()
         elif key in b"\r\n":
-            line, self._line = self._line, b""
+            line = self._line
+            self._line = b""
             self._buffers.add(b"\r\n")
             if self._reads == "cat":
                 self._buffers.add(line + b"\r\n")
@@ -150,6 +151,7 @@ class SimulatedEnd:
 
     def _end_of_input(self) -> None:
         if self._line and self._reads == "sh":
-            line, self._line = self._line, b""
+            line = self._line
+            self._line = b""
             self._enter(line)
         self._buffers.end(self._exit_code)

@@ -46,7 +46,8 @@ class SimulatedWriter:
 
     def write(self, data: bytes) -> None:
         written, database = msgspec.msgpack.decode(data, type=tuple[list[tuple[ReplicaKey, int]], DatabaseData])
-        self._volume.written_ns, self._volume.database = dict(written), database
+        self._volume.written_ns = dict(written)
+        self._volume.database = database
 
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
         return b".", b""

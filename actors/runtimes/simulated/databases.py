@@ -34,7 +34,8 @@ class SimulatedDatabases:
 
     def join(self, network: DatabaseNetwork, host: str) -> None:
         """Reach the members on other engines, under this name. Call it before any replica starts."""
-        self.network, self._host = network, host
+        self.network = network
+        self._host = host
 
     def write(self, volume: str) -> None:
         """Let a client commit in each replica with this volume that admits it, whatever the name of its service
@@ -49,7 +50,8 @@ class SimulatedDatabases:
                     self._write_alone(volume)
 
     def _write_alone(self, volume: str) -> None:
-        stored, ledger = self._volumes.named[volume], self.network.ledgers[volume]
+        stored = self._volumes.named[volume]
+        ledger = self.network.ledgers[volume]
         ledger.show(f"the replica on {self._host}", stored.database.records, 0)
         records = (*stored.database.records, self.network.new_number())
         stored.database = replace(stored.database, records=records)
@@ -66,7 +68,8 @@ class SimulatedDatabases:
 
     def start(self, id: str, wanted: DesiredReplica) -> str:
         """Start a member, and return its address."""
-        network, name = self.network, named_volumes(wanted, written=True)[0]
+        network = self.network
+        name = named_volumes(wanted, written=True)[0]
         with network.lock:
             member = SimulatedMember(network, self._host, self._volumes.named[name], network.ledgers[name])
             self.members[id] = network.members[member.address] = member

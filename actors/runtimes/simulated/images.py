@@ -86,7 +86,8 @@ class SimulatedImages:
 
     def use_logins(self, logins: Mapping[str, RegistryLogin]) -> Steps[bool]:
         yield from ()
-        before, self.logins = self.logins, logins
+        before = self.logins
+        self.logins = logins
         return logins != before
 
     def pin(self, spec: ServiceSpec, control: object, name: str = "", pinned: str = "") -> Steps[str]:
@@ -183,7 +184,8 @@ class SimulatedImages:
 
     def _add_upload(self, upload: ImageUpload) -> None:
         with self._lock:
-            self.present[upload.id], self._layers[upload.id] = None, upload.layers
+            self.present[upload.id] = None
+            self._layers[upload.id] = upload.layers
 
     def prune(self, needed: frozenset[str]) -> None:
         """Remove all images that are not `needed`."""

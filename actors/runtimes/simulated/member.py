@@ -82,13 +82,16 @@ class SimulatedMember:
         return len(self.data.records)
 
     def _become(self, state: State) -> None:
-        self.state, self._busy_until_ns, self._accompanied_ns = state, self._now_ns + BUSY_NS, self._now_ns
+        self.state = state
+        self._busy_until_ns = self._now_ns + BUSY_NS
+        self._accompanied_ns = self._now_ns
         self._streams_until_ns = 0
 
     # -- the driver
 
     def report(self) -> str:
-        data, is_sealed = self.data, self.state == "sealed"
+        data = self.data
+        is_sealed = self.state == "sealed"
         line = ",".join([f"{epoch}:{start}" for epoch, start in data.line])
         at = f"{len(data.records)} {line}" if is_sealed else "0 -"
         lags = [f"{slot}:{len(data.records) - standby.offset}" for slot, standby in sorted(self._standbys.items())]
@@ -104,7 +107,8 @@ class SimulatedMember:
 
     def step(self, now_ns: int) -> bool:
         """Do what is due. Returns False while a backup has paused the container."""
-        self._now_ns, self._is_paused = now_ns, now_ns < self._volume.paused_until_ns
+        self._now_ns = now_ns
+        self._is_paused = now_ns < self._volume.paused_until_ns
         if self._is_paused:
             self._accompanied_ns = now_ns
             return False
@@ -143,7 +147,8 @@ class SimulatedMember:
         if order.group != self.data.group:
             self.stop(is_clean=True)
             self._store(group=order.group, disk=self._new_disk() if self.data.group else order.disk, epoch=0, line=())
-            self._order, self._is_foreign = None, False
+            self._order = None
+            self._is_foreign = False
             self._become("empty")
         if order.disk != self.data.disk or order.epoch < self.data.epoch:
             return
@@ -151,7 +156,8 @@ class SimulatedMember:
             self.stop(is_clean=self.data.epoch == 0 or (bool(self._standbys) and order.verb != "follow"))
             self._store(epoch=order.epoch)
         if order.verb in ("lead", "share", "export"):
-            self._upgrade, order = order.verb.removeprefix("lead"), order._replace(verb="lead")
+            self._upgrade = order.verb.removeprefix("lead")
+            order = order._replace(verb="lead")
         self._order = order
 
     def _import(self, address: str) -> None:
@@ -177,7 +183,8 @@ class SimulatedMember:
                     if standby.state == "following" and standby._primary() is self:
                         standby._receive(self)
                         standby._streams_until_ns = 0
-            self._standbys, self._waiting = {}, []
+            self._standbys = {}
+            self._waiting = []
             self._become("stopping")
         elif self.state == "following":
             if is_clean and (primary := self._primary()) is not None:

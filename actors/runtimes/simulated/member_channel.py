@@ -32,7 +32,8 @@ class MemberChannel:
         self._buffers.end(0)
 
     def report(self, now_ns: int) -> None:
-        text, (before, at_ns) = self._member.report(), self._reported
+        text = self._member.report()
+        (before, at_ns) = self._reported
         is_due = text != before or now_ns - at_ns >= REPEAT_NS
         if is_due and self._buffers.exit_code is None and self._buffers.has_room:
             self._reported = text, now_ns

@@ -32,7 +32,8 @@ class SimulatedPools:
     """The counterpart of `RuntimePools`. `check_responds` raises EngineAway."""
 
     def __init__(self, volumes: SimulatedVolumes, check_responds: Callable[[], None]) -> None:
-        self._volumes, self._check_responds = volumes, check_responds
+        self._volumes = volumes
+        self._check_responds = check_responds
         self.now_ns: Callable[[], int] = lambda: 0
         self.guard = Guard()
         """The guard of the fence program, which `scenarios/hosts/fence.py` runs."""
@@ -59,7 +60,8 @@ class SimulatedPools:
         self.guard.follow_server(leases, self.now_ns() // NS_PER_MS)
 
     def take_fenced(self) -> list[str]:
-        fenced, self.fenced = self.fenced, {}
+        fenced = self.fenced
+        self.fenced = {}
         return list(fenced)
 
     def open(self, pool: str) -> PoolContents:
@@ -104,7 +106,8 @@ class SimulatedPools:
         kept = {name + suffix: self._volumes.named.pop(name) for name in own.live}
         if _copy_volumes(own.live) != own.snapshots.get(copied):
             self._volumes.named |= kept
-        own.epoch, own.live = None, {}
+        own.epoch = None
+        own.live = {}
 
     def keep_snapshot(self, pool: str, snapshot: str, suffix: str) -> None:
         for name, data in self.all[pool].snapshots[snapshot].items():

@@ -64,7 +64,8 @@ class SimulatedRepositories:
             present = volumes.setdefault(task.volume, SimulatedVolume())
             if present.written_ns and not task.accepts_loss:
                 self._add(task, present, now_ns(), is_replaced=True)
-            present.written_ns, present.database = dict(found.written_ns), found.database
+            present.written_ns = dict(found.written_ns)
+            present.database = found.database
         return None if task.kind == "check" else tuple(known)
 
     def list_backups(self, volume: str) -> list[SimulatedVolume]:

@@ -386,7 +386,8 @@ class SimulatedEngine:
             return pending
 
     def _takes_ms(self, step: Step) -> float:
-        faults, random = self.faults, self._random
+        faults = self.faults
+        random = self._random
         if step.kind == "pull" and step.image not in self.images.present:
             return faults.slow_pull_ms if random.random() < faults.slow_pull else faults.pull_ms
         return faults.call_ms * (0.5 + random.random() * random.random() * 2)
@@ -506,7 +507,8 @@ class SimulatedEngine:
     def _begin_to_run(self, replica: _Replica) -> None:
         if replica.state == "running":
             return
-        key, behaviour = replica.wanted.key, replica.wanted.spec.simulate
+        key = replica.wanted.key
+        behaviour = replica.wanted.spec.simulate
         if behaviour.fails_to_start:
             raise EngineRefused("the command was not found")
         if any(other.state == "running" and other.wanted.key == key for other in self._replicas.values()):
@@ -514,7 +516,9 @@ class SimulatedEngine:
         if self.starts.get(key):
             self.broken.append(f"task {key.task} was started again")
         self.starts[key] = self.starts.get(key, 0) + 1
-        replica.state, replica.started_ns, replica.is_stopped = "running", self._now_ns, False
+        replica.state = "running"
+        replica.started_ns = self._now_ns
+        replica.is_stopped = False
         if uses := self.volumes.begin_writing(replica.wanted):
             self._writes[replica.id] = uses
         if replica.wanted.spec.standbys:
@@ -529,7 +533,9 @@ class SimulatedEngine:
         self._emit_event()
 
     def _end(self, replica: _Replica, exit_code: int, why: str = "") -> None:
-        replica.state, replica.exit_code, replica.ended_ns = "ended", exit_code, self._now_ns
+        replica.state = "ended"
+        replica.exit_code = exit_code
+        replica.ended_ns = self._now_ns
         self._write()
         self._writes.pop(replica.id, None)
         self.databases.end(replica.id, is_clean=False)

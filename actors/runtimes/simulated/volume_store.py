@@ -63,7 +63,8 @@ class SimulatedVolumes:
 
     def share_remote_repositories(self, repositories: SimulatedRepositories) -> None:
         """Use the same remote repositories as other hosts. Repositories in directories stay on this host."""
-        self.repositories, self.local_repositories = repositories, SimulatedRepositories()
+        self.repositories = repositories
+        self.local_repositories = SimulatedRepositories()
         self.local_repositories.epoch_ns = repositories.epoch_ns
 
     def provide(self, wanted: DesiredReplica) -> None:

@@ -114,7 +114,8 @@ class ImageDelivery:
                 if (is_built or is_official_name(name)) and not self._options.is_preview:
                     raise _refuse_platform(name, image, service, platform)
                 return name  # Its registry may have it for other platforms.
-            image, plan = other, self._await_plan(name, other, _known_id(other))
+            image = other
+            plan = self._await_plan(name, other, _known_id(other))
         id = _known_id(image)
         if plan["is_present"] or (id and self._options.is_preview):
             return id

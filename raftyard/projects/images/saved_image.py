@@ -36,7 +36,8 @@ class SavedImage:
         for config, files in self._list_manifests():
             self.config = self._open(config).read()
             if _is_config_of(inspected, json.loads(self.config)):
-                self.id, self._files = digest_of(self.config), files
+                self.id = digest_of(self.config)
+                self._files = files
                 return
         raise ProjectError(f"the engine has not saved all layers of {name}; pull its base image, and build it again")
 
@@ -48,7 +49,8 @@ class SavedImage:
     def compress_layers(self, first: int) -> Iterator[tuple[bytes, float]]:
         """Yield the layers from this position on in gzip format, with the fraction that has been read."""
         files = [*map(self._open, self._files[first:])]
-        done, total = 0, sum(file.seek(0, 2) for file in files)
+        done = 0
+        total = sum(file.seek(0, 2) for file in files)
         for file in files:
             deflater = None if self._is_compressed(file) else zlib.compressobj(_FASTEST, wbits=16 + zlib.MAX_WBITS)
             for block in iter(partial(file.read, _BLOCK), b""):
@@ -74,7 +76,8 @@ class SavedImage:
                 case [{"Config": str(config), "Layers": layers}, *_] if member.name == "manifest.json":
                     files = [*map(posixpath.normpath, layers or ())]
                 case {"config": {"digest": str(digest)}, "layers": list(layers)}:
-                    config, files = _blob(digest), [_blob(layer["digest"]) for layer in layers]
+                    config = _blob(digest)
+                    files = [_blob(layer["digest"]) for layer in layers]
                 case _:
                     continue
             if names.issuperset((config, *files)):

@@ -42,7 +42,8 @@ def _send_layers(
     announced = {"service": service, "config": b64encode(image.config).decode(), "layer_sizes": sizes}
     begun = next(poll(partial(client.ask, "POST", path, announced)))  # A repetition replaces the earlier upload.
     path += f"/{begun['id']}/parts"
-    client, number = client.keeping_connections(), 0
+    client = client.keeping_connections()
+    number = 0
     for part, fraction in _cut_parts(image.compress_layers(first)):
         if _send_part(client, f"{path}/{number}", part)["state"] == "needs-all-layers":
             return False
