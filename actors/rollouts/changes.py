@@ -143,7 +143,7 @@ def make_drain_body(max_parallel: int, deadline_s: float | None, move_volumes: b
 
 
 def change_labels(patch_node: Callable[[dict[str, Any]], Any], changes: Mapping[str, str | None]) -> Any:
-    """Set some labels of a node, remove those that are None, and return the answer."""
+    """Set labels of a node, and return the answer. A label whose value is None is removed."""
     # An empty change returns the agreed settings, even if the node is down.
     labels = {**patch_node({})["labels"], **changes}
     return patch_node({"labels": {key: value for key, value in labels.items() if value is not None}})

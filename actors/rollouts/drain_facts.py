@@ -11,7 +11,7 @@ MAX_NEIGHBOURS = 100
 
 
 class ServiceOnNode(TypedDict):
-    """A service that has tasks on the node. `desired` counts those that have not been told to stop."""
+    """A service that has tasks on the node. `desired` counts the tasks that have not been told to stop."""
 
     name: str
     tasks: int
@@ -50,14 +50,14 @@ class DrainProgress(TypedDict):
     copied: NotRequired[dict[str, str]]
     """The services with copies, each with why it is not handed over. Empty if it will be."""
     taken_over: NotRequired[dict[str, str]]
-    """Those of `stays` that need the networks or ports that Docker has there, each with the reason."""
+    """The services in `stays` that need Docker's networks or ports on this host, each with the reason."""
 
 
 class DrainsFacts(TypedDict):
     """The leader's answer about several nodes."""
 
     nodes: dict[str, DrainProgress | None]
-    """None for those that do not exist."""
+    """By name. None if there is no such node."""
     draining: list[str]
     """All nodes that are drained, or being drained."""
     silent: list[str]

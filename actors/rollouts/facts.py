@@ -31,7 +31,7 @@ class Versions(TypedDict):
     current: int
     running: list[int]
     new: list[int]
-    """Those of all these that belong to the change."""
+    """The current or running versions that the change has brought."""
     releases: NotRequired[list[tuple[int, int]]]
     """In a stack: each version with the release that has brought it, or 0."""
 

@@ -12,7 +12,7 @@ class Ending(TypedDict):
     """The replicas of a service that have not reported their end. Hosts exchange this, so fields are only added."""
 
     stopping: int
-    """Those on nodes that respond."""
+    """How many are on nodes that respond."""
     down_nodes: list[str]
     """The nodes that do not respond, and may still run one."""
 

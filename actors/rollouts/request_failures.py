@@ -36,7 +36,7 @@ class PathCounts(NamedTuple):
     waiting: int = 0
     """Slow requests that are waiting now."""
     overdue: int = 0
-    """Those of them that are overdue."""
+    """How many of the waiting requests are overdue."""
     answer_s: float = 0.0
     """How long the slowest good answer took. 0 if none was recorded."""
     errors: int = 0
@@ -161,8 +161,8 @@ def _find_lasting_failures(samples: list[Sample]) -> Tally | None:
 
 
 def _drop_usual_waits(samples: list[Sample], previous: Sequence[Sample]) -> list[Sample]:
-    """Ignore the paths of long polling: those whose answers are worth waiting for, and those for which at least half
-    as many visitors have waited with the previous version."""
+    """Ignore the paths that look like long polling. Such a path has had a good answer after a long wait, or at least
+    half as many visitors waited for it under the previous version."""
     usual = _list_answered(samples, after_s=OVERDUE_S)
     before = _count_waits(previous, lambda counts: counts.overdue)
     now = _count_waits([sample for sample in samples if sample.age_s <= ENDS_S], lambda counts: counts.waiting)
@@ -213,7 +213,7 @@ def _add_up(samples: list[Sample]) -> Tally:
 
 
 def _list_broken(samples: list[Sample]) -> set[int]:
-    """Return the paths that have had nothing but errors lately, such as that of a webhook."""
+    """Return the paths that have had nothing but errors lately, such as a webhook's path."""
     has_worked: dict[int, list[bool]] = {}
     for sample in samples:
         for counts in sample.paths:
@@ -264,7 +264,7 @@ def _keeps_visitors_waiting(samples: list[Sample]) -> bool:
 
 
 def _take_requests(samples: list[Sample], within_s: float = 0.0) -> list[Sample]:
-    """Take the first samples that have enough requests together, and all those that are younger than `within_s`."""
+    """Take the first samples that have enough requests together, and every sample that is younger than `within_s`."""
     requests = 0
     for count, sample in enumerate(samples):
         if requests >= ENOUGH and sample.age_s >= within_s:

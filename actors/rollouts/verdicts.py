@@ -29,7 +29,7 @@ _OF_UPDATES = ("update-failed", "rollback-failed", "rolled-back")
 _OF_REPLACED = ("port-closed", "start-command-failed")
 """During an update, these may belong to the replicas that it replaces in order to fix them."""
 _OF_CLIENTS = (*_NOT_LISTENING, "requests-fail")
-"""Until the replicas are ready, these may belong to those that are being replaced."""
+"""Until the replicas are ready, these problems may belong to the old replicas."""
 _OF_RUNS = ("failed", "crashing")
 """A change of a cron service does not affect its last run."""
 _AWAITED = dict.fromkeys(_NOT_LISTENING, "not listening yet") | {
@@ -58,7 +58,7 @@ class Rollout:
         now_s: float,
         max_monitor_s: float | None = None,
     ) -> RolloutView:
-        """Return the verdict on these services. Those without facts no longer exist."""
+        """Return the verdict on these services. A service without facts no longer exists."""
         self.judged_s = now_s
         problems = [_weigh_requests(problem, services.get(problem.get("service", ""))) for problem in problems]
         by_service: dict[str | None, list[ProblemView]] = {}
@@ -77,10 +77,10 @@ class Rollout:
             for problem in problems
             if problem["severity"] != "notice" and ("service" not in problem or problem["service"] in services)
         ]
-        # A release can get any other service killed.
+        # A release that exhausts the memory can get any service killed, so all kills since it began are reported.
         age_s = max([now_s - self._began_s, *[facts["age_s"] for facts in services.values() if facts is not None]])
-        kills = [one for one in problems if one["kind"] in ("out-of-memory", "memory-kills") and one not in warnings]
-        warnings += [kill for kill in kills if kill.get("age_s", 0.0) <= age_s]
+        kills = [problem for problem in problems if problem["kind"] in ("out-of-memory", "memory-kills")]
+        warnings += [kill for kill in kills if kill not in warnings and kill.get("age_s", 0.0) <= age_s]
         view = _sum_up(verdicts, [*warnings, *_warn_of_older_errors(services, warnings)])
         for facts in services.values():
             if facts is not None and "release" in facts:

@@ -36,9 +36,9 @@ class LeavingVisitors:
         self._withdrawals: dict[str, _Withdrawal] = {}
 
     def note_drained(self, nodes: Iterable[str], now_s: float) -> None:
-        """These are all the nodes that are drained now."""
+        """Record which nodes are drained now, and forget all others."""
         self._drained_s = {node: self._drained_s.get(node, now_s) for node in nodes}
-        self._withdrawals = {node: one for node, one in self._withdrawals.items() if node in self._drained_s}
+        self._withdrawals = {node: known for node, known in self._withdrawals.items() if node in self._drained_s}
 
     def nodes_in_dns(self) -> list[str]:
         """List the drained nodes whose hosts have not been seen to be withdrawn."""
@@ -58,7 +58,7 @@ class LeavingVisitors:
         staying = tuple(dict.fromkeys([record["name"] for record in listing if record not in movable]))
         listed_in = [record["zone"] for record in listing if record in movable]
         reason = self._wait_for_dns(node, dns, movable, listed_in, now_s)
-        if reason is None and others and now_s < max([self._drained_s[one] for one in host["nodes"]]) + NOTICE_S:
+        if reason is None and others and now_s < max([self._drained_s[name] for name in host["nodes"]]) + NOTICE_S:
             sentence = f"giving load balancers {NOTICE_S:g} s to notice"
             reason = {"kind": "load-balancers", "names": [], "sentence": sentence}
         return Visitors(() if reason is None else (reason,), staying)

@@ -48,7 +48,9 @@ class ComposeProject:
             others = [row for row in docker.containers(all=True) if row["Id"] not in self._containers]
         shared = {name for row in others for name in row["NetworkSettings"]["Networks"]}
         # In Podman, a removed network could not be restored. The stack also works with the networks of Compose.
-        for network in () if self._engine.is_podman() else networks:
+        if self._engine.is_podman():
+            networks = []
+        for network in networks:
             if network["Name"] not in shared:
                 with suppress(ProjectError), self._engine.docker() as docker:
                     docker.remove_network(network["Id"])

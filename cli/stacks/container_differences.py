@@ -200,5 +200,7 @@ def _words(given: Any) -> list[str]:
 
 
 def _describe_port(address: str, published: int, inside: str) -> str:
-    place = "" if address in _ALL_ADDRESSES else f"[{address}]:" if ":" in address else f"{address}:"
-    return f"{place}{published}:{inside.removesuffix('/tcp')}"
+    ports = f"{published}:{inside.removesuffix('/tcp')}"
+    if address in _ALL_ADDRESSES:
+        return ports
+    return f"[{address}]:{ports}" if ":" in address else f"{address}:{ports}"

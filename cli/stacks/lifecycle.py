@@ -67,7 +67,7 @@ def start(client: Client, selection: Selection, is_waiting: bool, timeout_s: flo
 def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: float) -> None:
     """Restart services, a stack, or the project in this directory.
 
-    Replicas restart as in a rolling update. After `up`, those that stop first keep their containers and files; use
+    Replicas restart as in a rolling update. After `up`, replicas that stop first keep their containers and files; use
     `up --force-recreate` for new ones. Stopped services are started.
 
     NAME can also be one replica, such as web.2, which is replaced, or a cron service, whose run is.
@@ -97,7 +97,7 @@ def can_restart(service: ServiceSummary) -> bool:
 
 
 def stop_services(client: Client, services: Sequence[ServiceSummary], *, is_quiet: bool = False) -> list[str]:
-    """Stop each service after those that depend on it. Returns the services whose end could not be confirmed."""
+    """Stop each service after its dependents. Returns the services whose end could not be confirmed."""
     specs = {service["name"]: service["spec"] for service in services}
     unconfirmed = []
 

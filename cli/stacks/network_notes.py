@@ -39,7 +39,7 @@ def read_stored_specs(stack: StackDetail) -> dict[str, ServiceSpec]:
 
 
 def describe_differences(stack: StackDetail, server_notes: Iterable[ProblemView] = ()) -> Iterator[str]:
-    """Yield the notes on a stack that has been deployed, in addition to those of the server."""
+    """Yield the notes on a deployed stack that the server's own notes lack."""
     specs = read_stored_specs(stack)
     views = {service["name"].removeprefix(f"{stack['name']}_"): service for service in stack["services"]}
     if any(map(has_docker_networks, specs.values())):
@@ -60,7 +60,7 @@ def describe_differences(stack: StackDetail, server_notes: Iterable[ProblemView]
 
 def describe_ports(specs: Specs, single: Collection[str], warned: Collection[str]) -> Iterator[str]:
     """Say who publishes the ports that no takeover has kept. `single` are the services that cannot run twice, and
-    `warned` those of which the server has said that they do not see their clients."""
+    `warned` are the services whose hidden client addresses the server has already pointed out."""
     specs = {name: spec for name, spec in specs.items() if not has_docker_ports(spec)}
     proxied = [name for name, spec in specs.items() if any(map(is_proxied, spec.ports))]
     if direct := [name for name, spec in specs.items() if has_direct_ports(spec) and name not in proxied]:
@@ -99,14 +99,16 @@ def _describe_overlap(specs: Specs) -> Iterator[str]:
 def describe_trusted_ranges(specs: Specs, *, reads_files: bool) -> Iterator[str]:
     """Point out settings that trust Docker's addresses in a stack that has ours. `reads_files`: whether the mounted
     files are on this machine."""
-    given = [IPv4Network(one, strict=False) for spec in specs.values() for one in _list_subnets(spec) if ":" not in one]
+    subnets = [subnet for spec in specs.values() for subnet in _list_subnets(spec)]
+    given = [IPv4Network(subnet, strict=False) for subnet in subnets if ":" not in subnet]
     for name, spec in specs.items():
         is_outside = spec.networks and all(network.external or network.subnets for network in spec.networks.values())
         if has_docker_networks(spec) or spec.network_mode in ("host", "none", "bridge") or is_outside:
             continue
         for place, text in _list_settings(spec, reads_files=reads_files):
             ranges = [IPv4Network(found, strict=False) for found in _DOCKER_RANGE.findall(text)]
-            if (lost := [one for one in ranges if one not in given]) and not _OUR_RANGE.search(text):
+            lost = [trusted for trusted in ranges if trusted not in given]
+            if lost and not _OUR_RANGE.search(text):
                 yield (
                     f"{name} trusts {lost[0]} in {place}, but its neighbours have addresses of Raftyard's range. Add "
                     "that range there: normally 10.64.0.0/10, see `raftyard node inspect`. Visitors who pass the proxy "

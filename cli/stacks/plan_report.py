@@ -78,8 +78,14 @@ def _is_changed(service: dict[str, Any]) -> bool:
     return bool(has_steps or is_scaled or service["is_new"] or service["is_removed"])
 
 
+def _choose_sign(service: dict[str, Any]) -> str:
+    if service["is_new"]:
+        return "+"
+    return "-" if service["is_removed"] else "~"
+
+
 def _service_lines(service: dict[str, Any]) -> Iterator[str]:
-    sign = "+" if service["is_new"] else "-" if service["is_removed"] else "~"
+    sign = _choose_sign(service)
     replicas = service["replicas"]
     number = f"{replicas['after']} replica{'' if replicas['after'] == 1 else 's'}"
     if not service["is_new"] and replicas["before"] != replicas["after"]:
@@ -101,8 +107,9 @@ def _service_lines(service: dict[str, Any]) -> Iterator[str]:
     if replacement and service["replaces"] and replacement["on_failure"] != "rollback":
         yield f"    {describe_reaction(replacement)}"
     nodes = service["nodes"].items()
-    for node, one in list(nodes)[:NODES_SHOWN]:
-        moved = " ".join(f"{sign}{one[what]}" for sign, what in (("+", "starts"), ("-", "stops")) if one[what])
+    for node, counts in list(nodes)[:NODES_SHOWN]:
+        signed = {"+": counts["starts"], "-": counts["stops"]}
+        moved = " ".join(f"{sign}{count}" for sign, count in signed.items() if count)
         yield f"    {node} {moved}"
     hidden = max(0, len(nodes) - NODES_SHOWN) + service["nodes_not_shown"]
     if hidden:

@@ -57,7 +57,7 @@ def remove_stack(
 
 
 def list_stack_containers(engine: LocalEngine, stack: str = "") -> list[Mapping[str, Any]]:
-    """List the containers of a stack, or those of all services."""
+    """List the containers of a stack or, without its name, of all stacks."""
     return _select_own(engine, engine.list_containers({"label": ["raftyard.stack" + (f"={stack}" if stack else "")]}))
 
 
@@ -119,7 +119,7 @@ def _list_slot_volumes(engine: LocalEngine, stack: str, services: Collection[str
 
 
 def _has_unused_networks(engine: LocalEngine, stack: str) -> bool:
-    """Tell whether the server still has to remove networks. It keeps those that other containers have joined."""
+    """Check whether the server still has to remove networks. It keeps a network that other containers have joined."""
     with engine.docker() as docker:
         networks = _select_own(engine, docker.networks(filters={"label": f"raftyard.stack={stack}"}))
         rows = [row for row in docker.containers(all=True) if "raftyard.connector" not in (row["Labels"] or {})]

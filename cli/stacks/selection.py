@@ -52,7 +52,8 @@ class Selection(NamedTuple):
 
     def list_changed_files(self, client: Client, services: Sequence[ServiceSummary]) -> list[str]:
         """Name the secrets and configs of these services whose files in the current project have changed."""
-        names = [one["name"] for one in services if one["spec"].get("secrets") or one["spec"].get("configs")]
+        specs = {service["name"]: service["spec"] for service in services}
+        names = [name for name, spec in specs.items() if spec.get("secrets") or spec.get("configs")]
         if not names:
             return []
         from .copied_files import describe_changed_files  # Imported here, because it loads YAML.

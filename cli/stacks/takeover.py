@@ -100,8 +100,9 @@ class Takeover:
     def pin_to_this_host(self) -> dict[str, Any]:
         """Return a document whose services start where their anonymous volumes are, which the cluster cannot know."""
         document = deepcopy(self._document)
-        names = {container.service for container in self.containers if container.anonymous_volumes}
-        for name in () if self.engine.host.is_alone else names:
+        if self.engine.host.is_alone:
+            return document
+        for name in {container.service for container in self.containers if container.anonymous_volumes}:
             constrain_service(document["services"][name], self.engine.host.nodes)
         return document
 
@@ -197,9 +198,10 @@ class Takeover:
         _echo(f"took {self._name} over from Docker Compose; to go back, run `raftyard down` and `docker compose up -d`")
 
     def choose_data(self) -> None:
-        """Continue with Compose's volumes and directories. Those with backups would otherwise wait for a decision."""
+        """Continue with Compose's volumes and directories. If they have backups, they would wait for a decision."""
         host = self.engine.host
-        named = names_in_cluster([name for one in self.containers for name in one.named_volumes], host.cluster)
+        volumes = [name for container in self.containers for name in container.named_volumes]
+        named = names_in_cluster(volumes, host.cluster)
         for spec in read_specs(self._name, self._document).values():
             backed_up = [backup.volume for backup in spec.backups]
             for name in [name_of(mount, self._name) for mount in spec.volumes if mount.source in backed_up]:
@@ -285,7 +287,7 @@ class Takeover:
         return os.path.isdir(container.folder) and not os.path.samefile(container.folder, project_folder(self._sources))
 
     def _list_unreplaced(self, stack: StackDetail) -> list[str]:
-        """List the services of the stack, except those whose containers `docker compose up` may have replaced."""
+        """List the services of the stack, unless `docker compose up` may have replaced their containers."""
         present = {row["Labels"]["raftyard.service"] for row in list_stack_containers(self.engine, self._name)}
         return [
             service["name"]

@@ -34,7 +34,8 @@ def list_endangered(tables: ClusterTables, subject: Subject, wait: BackupWait) -
             endangered += _select_reached(tables, service, candidates) or candidates
         elif _has_new_program(tables, history, service):  # Applications also migrate when they start.
             endangered += _select_reached(tables, service, candidates)
-    return [one for one in candidates if one in endangered and one.settings.before_release and _has_data(tables, one)]
+    wanted = [backed for backed in candidates if backed in endangered and backed.settings.before_release]
+    return [backed for backed in wanted if _has_data(tables, backed)]
 
 
 def _select_reached(tables: ClusterTables, service: Service, candidates: list[BackedUp]) -> list[BackedUp]:
@@ -60,14 +61,14 @@ def _runs_other_program(service: Service, spec: ServiceSpec, image: str) -> bool
     return spec.command != service.spec.command  # A process has no image.
 
 
-def _belongs_to(tables: ClusterTables, subject: Subject, one: BackedUp) -> bool:
-    owner = tables.services.known(one.service)
+def _belongs_to(tables: ClusterTables, subject: Subject, backed: BackedUp) -> bool:
+    owner = tables.services.known(backed.service)
     return subject_of(owner.stack, owner.name) == subject
 
 
-def _has_data(tables: ClusterTables, one: BackedUp) -> bool:
+def _has_data(tables: ClusterTables, backed: BackedUp) -> bool:
     """A volume that is new, or waits for a restore, has nothing to lose."""
-    return bool(tables.volumes.copies(one.volume)) and one.volume not in tables.volumes.without_data
+    return bool(tables.volumes.copies(backed.volume)) and backed.volume not in tables.volumes.without_data
 
 
 def list_kept_snapshots(tables: ClusterTables, volume: str) -> tuple[str, ...]:
@@ -78,7 +79,7 @@ def list_kept_snapshots(tables: ClusterTables, volume: str) -> tuple[str, ...]:
 
 
 def list_failed_releases(timeline: Timeline) -> list[Release]:
-    """List the newest release and those before it, back to the last one that worked or was a rollback."""
+    """List the newest release and its predecessors, back to the last one that worked or was a rollback."""
     *earlier, newest = timeline.releases
 
     def has_failed(release: Release) -> bool:

@@ -95,11 +95,12 @@ def _choose_target(tables: ClusterTables, request: RollbackRequest) -> Rollback:
 
 
 def _list_stopped(tables: ClusterTables, rollback: Rollback) -> tuple[str, ...]:
-    """List the services of a rollback that the user has stopped. Those that a release has stopped start again."""
+    """List the services that the user has stopped. A service that a release has stopped starts again."""
     definitions = {definition.name: definition for definition in rollback.command.services}
-    displaced = [
-        name for leaver in tables.services.departing() if leaver.departure for name in leaver.departure.displaced
-    ]
+    displaced: list[str] = []
+    for leaver in tables.services.departing():
+        assert leaver.departure is not None
+        displaced += leaver.departure.displaced
     stopped = []
     for name in definitions:
         service = tables.services.find(name)

@@ -59,7 +59,7 @@ class Rollback(NamedTuple):
     """The services whose domains keep guards that the target did not have."""
 
     def continuing(self, rollback: Release) -> Rollback:
-        """Mark a return to an unfinished rollback as the continuation of that."""
+        """Mark this plan as the continuation of an unfinished rollback."""
         services = [
             replace(definition, has_served=not rollback.restores_failure) for definition in self.command.services
         ]
@@ -75,7 +75,8 @@ def would_change_stack(timeline: Timeline, target: Target) -> bool:
 
 
 def would_change_services(timeline: Timeline, versions: Versions) -> bool:
-    """Check the same for some services. Until an automatic rollback is complete, the failed version may still run."""
+    """Check whether these versions differ from what runs. A failed version counts as running until its automatic
+    rollback is complete."""
     changes = _list_changes(timeline, _keep_present_settings(timeline, versions))
     return bool(changes) or any(_is_falling_back(timeline.services[name]) for name in versions)
 
@@ -394,8 +395,8 @@ def _count_replicas(timeline: Timeline, name: str, target: Release) -> int:
 def _find_withdrawn_volumes(
     timeline: Timeline, release: Release, restored: Versions, staying: Versions
 ) -> dict[str, tuple[str, ...]]:
-    """Find the volumes that restored services must not share: those that a mixture of releases gives to two services,
-    although the user never has."""
+    """Find the volumes that restored services must not share. A mixture of releases can give a volume to two services
+    that never shared it in any of the user's files."""
     planned = _find_writers(timeline, {**staying, **restored})
     recorded = _find_writers(timeline, timeline.versions_in(release))
     present = _find_writers(timeline, _running(timeline))

@@ -120,7 +120,7 @@ def _check_service(tables: ClusterTables, service: Service, definition: Definiti
 
 
 def _return_service(tables: ClusterTables, change: Change, service: Service, definition: Definition) -> None:
-    """Replace the replicas of one service by its policy for rollbacks. Those that still have the version stay."""
+    """Replace the replicas of one service by its policy for rollbacks. Replicas that still have the version stay."""
     spec, load = definition.spec, service.spec.simulate
     record_outcome(tables, service)
     owners.record(tables, service.stack, (spec,))

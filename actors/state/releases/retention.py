@@ -13,7 +13,7 @@ from .reading import Timeline, list_services
 
 MAX_RELEASES = 10
 KEPT_WORKING = 2
-"""So many releases that have worked stay among them, however many fail: the one that runs, and the way back from it."""
+"""How many successful releases are always kept, so that failures cannot push them out."""
 
 
 def forget_old_releases(tables: ClusterTables, stack: str, history: ReleaseHistory) -> None:

@@ -104,7 +104,7 @@ def _set_likeness(tables: ClusterTables, change: Change, command: c.PutStack, *,
     """Record whether the containers of a stack are like Compose's. It stays so unless a deployment says otherwise."""
     is_like = was_like_compose if command.like_compose is None else command.like_compose
     services = tables.services.of_stack(command.name)
-    joined = {name for one in services if not is_temporary(one.spec) for name in list_joined(one.spec)}
+    joined = {name for service in services if not is_temporary(service.spec) for name in list_joined(service.spec)}
     for service in services:
         service.is_joined = service.name in joined and tables.rules >= Rules.RELEASES_HAVE_CANARIES
         labels = command.compose_labels.get(service.name, service.compose_labels)
@@ -135,7 +135,7 @@ def record_notes(tables: ClusterTables, _: Change, command: c.RecordNotes) -> Ou
 
 
 def _check(tables: ClusterTables, before: tuple[Service, ...], command: c.PutStack) -> None:
-    """Raises Refused before anything is changed."""
+    """Check the whole deployment before anything is changed. Raises Refused."""
     names = [name for name, _ in command.services]
     if not names or len(dict.fromkeys(names)) < len(names):
         raise Refused("invalid", f"{command.name}: a stack has at least one service, and each once")

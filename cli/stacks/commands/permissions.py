@@ -17,10 +17,17 @@ from ...errors import Failed
 from ...output.printing import Answer, Column, Table
 from ..questions import echo_needs, require_consent
 
+
+def _describe_access(permission: Answer) -> str:
+    if permission["kind"] != "mount":
+        return "use"
+    return "read" if permission["read_only"] else "write"
+
+
 _PERMISSIONS: Table[Answer] = Table(
     Column("Permission", "name"),
     Column("Stack", "stack"),
-    Column("Access", lambda item: "use" if item["kind"] != "mount" else "read" if item["read_only"] else "write"),
+    Column("Access", _describe_access),
 )
 
 
