@@ -1,7 +1,7 @@
 """Runs ordinary Pykka actors, such as subclasses of `pykka.ThreadingActor`, unchanged in our systems.
 
-Each has a `PlainHost`, which is one of our actors and passes everything on. Pykka's `start` knows no system, so two
-of its methods are wrapped once a program uses this. They behave as before, except in a thread that starts actors in
+Each has a `PlainHost`, which is one of our actors and passes everything on. Pykka's `start` knows no system, so three
+of Pykka's methods are wrapped once a program uses this. They behave as before, except in a thread that starts actors in
 a system. docs/decisions/pykka.md has the reasons.
 """
 
@@ -24,7 +24,7 @@ from .actor import Actor
 from .errors import BLOCKING, ActorCrashed, Interrupted, NoSuchActor
 from .messages import Restart
 from .promise import Promise
-from .pykka_bridge import FromPykka, Reply, log_failure, pykka_logger
+from .pykka_bridge import FromPykka, Reply, handles_own_failures, pykka_logger
 from .stack import interruptible
 from .standard_waits import find_simulation, list_own_systems, wait_for_notification
 from .waits import Awaited
@@ -33,8 +33,16 @@ if TYPE_CHECKING:
     from .context import Context
     from .system import System
 
-_OWN_RUNTIME = ("_create_actor_inbox", "_start_actor_loop", "_actor_loop", "_actor_loop_running")
-"""A class that overrides one of these runs itself."""
+_HONOURED_HOOKS = ("_handle_receive", "_handle_failure")
+_REFUSED_HOOKS = [
+    name
+    for name in vars(pykka.Actor)
+    if name.startswith("_")
+    and not name.startswith("__")
+    and name not in _HONOURED_HOOKS
+    and callable(getattr(pykka.Actor, name))
+]
+"""Pykka's other private methods. A system never calls them, so a class that overrides one would behave differently."""
 
 
 class _ThisThread(local):
@@ -65,10 +73,11 @@ class PlainHost(Actor):
 
     def __init__(self, plain: pykka.Actor) -> None:
         inbox = getattr(plain, "actor_inbox", None)
-        if not isinstance(inbox, _Inbox):
-            raise TypeError(f"{type(plain).__name__}.__init__ has to call super().__init__(), as Pykka requires")
+        if not (isinstance(inbox, _Inbox) and isinstance(plain.actor_ref, _Ref)):
+            raise _not_adopted(type(plain))
         self._pykka_actor, self._inbox = plain, inbox
         self._has_started = False
+        self._has_handled_failure = False
 
     def connect(self) -> None:
         """Make the actor reachable through its references and Pykka's registry. Further calls have no effect."""
@@ -77,8 +86,12 @@ class PlainHost(Actor):
     def on_start(self) -> None:
         self.connect()
         self.context.system.allow_waiting()
-        with starting_in(self.context.system), interruptible():
-            self._pykka_actor.on_start()
+        try:
+            with starting_in(self.context.system), interruptible():
+                self._pykka_actor.on_start()
+        except Exception as error:
+            if not self.survives(error):
+                raise
         self._has_started = True
 
     def on_receive(self, message: Any) -> Any:
@@ -92,23 +105,54 @@ class PlainHost(Actor):
         self._disconnect()
         if self._has_started:
             pykka_logger.debug("Stopped %s", self._pykka_actor)
+            try:
+                with starting_in(self.context.system), interruptible():
+                    self._pykka_actor.on_stop()
+            except Exception as error:
+                if handles_own_failures(self._pykka_actor):
+                    self._pykka_actor._handle_failure(type(error), error, error.__traceback__)
+                raise
+
+    def survives(self, error: Exception) -> bool:
+        """If the class has its own `_handle_failure`, call it as Pykka would, and return whether the actor lives on."""
+        plain = self._pykka_actor
+        if not handles_own_failures(plain) or self._has_handled_failure:
+            return False
+        self._has_handled_failure = True
+        try:
             with starting_in(self.context.system), interruptible():
-                self._pykka_actor.on_stop()
+                self._call_failure_hooks(error)
+        except BaseException as failure:
+            if not isinstance(failure, Interrupted):
+                pykka_logger.exception("Unhandled exception in %s:", plain)
+            return False
+        self._has_handled_failure = plain.actor_stopped.is_set()
+        return not plain.actor_stopped.is_set()
+
+    def _call_failure_hooks(self, error: Exception) -> None:
+        plain = self._pykka_actor
+        plain._handle_failure(type(error), error, error.__traceback__)
+        if self._has_started:
+            try:
+                plain.on_failure(type(error), error, error.__traceback__)
+            except Exception:
+                plain._handle_failure(*sys.exc_info())
 
     def on_failure(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         try:
             with starting_in(self.context.system), suppress(Interrupted), interruptible():
-                if not self._has_started:  # Pykka calls no hook after a failure of on_start.
+                # Pykka calls no hook after a failure of on_start.
+                if not self._has_started or self._has_handled_failure:
                     self._disconnect()
                 elif isinstance(error, Exception) or isinstance(self, _SpawnedHost):
                     self._disconnect()
                     self._pykka_actor.on_failure(kind, error, trace)
                 else:
                     self._stop_all(error)
-        except Exception as failure:
-            log_failure(self._pykka_actor, failure)
+        except Exception:
+            pykka_logger.exception("Unhandled exception in %s:", self._pykka_actor)
 
     def _stop_all(self, error: BaseException | None) -> None:
         """Do what Pykka does after `sys.exit()` in a handler."""
@@ -153,13 +197,20 @@ def spawn_plain(
 
 @lru_cache(1_000)
 def _host_class(base: type[PlainHost], cls: type[pykka.Actor]) -> type[PlainHost]:
-    for hook in _OWN_RUNTIME:
+    for hook in _REFUSED_HOOKS:
         if getattr(cls, hook) is not getattr(pykka.ThreadingActor, hook):
             raise TypeError(
-                f"{cls.__name__} has its own {hook}, but a system provides the mailbox and the thread; "
+                f"{cls.__name__} has its own {hook}, but a system provides the mailbox and runs the actor; "
                 "derive it from pykka.ThreadingActor without that method"
             )
     return type(cls.__name__, (base,), {})
+
+
+def _not_adopted(cls: type) -> TypeError:
+    return TypeError(
+        f"{cls.__name__} cannot run in a system, which provides actor_inbox and actor_ref: its __init__ has to call "
+        "super().__init__() within capture_pykka, and must not replace them"
+    )
 
 
 def _adopt(plain: pykka.Actor, system: System) -> None:
@@ -264,7 +315,18 @@ def _wrap_pykka() -> None:
         if _thread.system is not None and not isinstance(actor, Actor):
             _adopt(actor, _thread.system)
 
+    register = vars(pykka.ActorRegistry)["register"].__func__
+
+    @wraps(register)
+    def register_if_adopted(registry: type[pykka.ActorRegistry], actor_ref: pykka.ActorRef[Any]) -> None:
+        # Every start registers its actor. Without our reference, the actor would run outside of the system.
+        is_foreign = isinstance(actor_ref, pykka.ActorRef) and not isinstance(actor_ref, _Ref)
+        if _thread.system is not None and is_foreign and not issubclass(actor_ref.actor_class, Actor):
+            raise _not_adopted(actor_ref.actor_class)
+        register(registry, actor_ref)
+
     pykka.Actor.__init__ = initialize_in_system  # type: ignore[method-assign, assignment]
+    pykka.ActorRegistry.register = classmethod(register_if_adopted)  # type: ignore[method-assign, assignment]
     pykka.ThreadingFuture.get = _simulate_get(pykka.ThreadingFuture.get)  # type: ignore[method-assign]
 
 
@@ -283,7 +345,7 @@ def _simulate_get(real_get: Callable[..., Any]) -> Callable[..., Any]:
             return real_get(future, timeout=timeout)
         with future._condition:
             if not _is_set(future) and not wait_for_notification(future._condition, timeout, waits, Awaited.FUTURE):
-                raise pykka.Timeout(f"{timeout} seconds")
+                raise pykka.Timeout(f"{timeout} seconds{waits.polling.explain_timeout(timeout or 0)}")
         if future._get_hook is None:
             return real_get(future, timeout=timeout)
         # Pykka holds a lock while the hook waits, so that it only runs once. A semaphore lets other actors run.

@@ -66,9 +66,15 @@ def error_for_caller(name: str, actor: Actor, error: Exception) -> Promise:
     return failed
 
 
+def handles_own_failures(plain: pykka.Actor) -> bool:
+    """Check whether an ordinary Pykka actor overrides the method that logs an exception and stops the actor."""
+    return type(plain)._handle_failure is not pykka.Actor._handle_failure
+
+
 def log_failure(plain: pykka.Actor, error: BaseException) -> None:
     """Log an exception of an ordinary Pykka actor that no caller receives."""
-    pykka_logger.error("Unhandled exception in %s:", plain, exc_info=error)
+    if not handles_own_failures(plain):
+        pykka_logger.error("Unhandled exception in %s:", plain, exc_info=error)
 
 
 class Reply(pykka.ThreadingFuture[Any]):

@@ -738,6 +738,18 @@ class System(Supervision):
         for _ in held:
             self._wake(cell)
 
+    def _crashed(self, cell: Cell, error: BaseException, *, on_purpose: bool = False) -> None:
+        """See Supervision._crashed. An ordinary Pykka actor may decide to survive an exception."""
+        may_survive = cell.state is State.RUNNING and not on_purpose
+        if (
+            may_survive
+            and isinstance(cell.actor, PlainHost)
+            and isinstance(error, Exception)
+            and cell.actor.survives(error)
+        ):
+            return
+        super()._crashed(cell, error, on_purpose=on_purpose)
+
     def _run_hook(self, cell: Cell, hook: Callable[[], object]) -> bool:
         """Call a method other than a handler, with the same rules. Returns False if it crashed."""
         try:

@@ -20,11 +20,10 @@ from ..crashes import forget_crash, record_crash
 from .cell import Cell, Control, Item, State
 from .context import Context, Timer
 from .errors import BLOCKING, AskInHandler, AskTimeout, Deadlock, Interrupted
-from .one_clock.clocks import warn_of_dates
-from .one_clock.replacements import list_replacements
+from .one_clock.replacements import replace_standard_library
 from .plain_actors import PlainHost
 from .promise import Promise
-from .standard_waits import open_simulation, simulate_waits, stop_simulating
+from .standard_waits import simulate_waits, stop_simulating
 from .system import Scheduled, System
 from .waits import Awaited, Waits
 
@@ -113,8 +112,8 @@ class Virtual(System):
     decodes every message that is a msgspec.Struct before it is handled. With `raise_crashes`, an unexpected crash is
     raised to the caller of `run`, after supervision has handled it. The wall clock starts at `epoch_ns` after 1970.
 
-    With `one_clock`, the timers, threads, clocks and random numbers of a Pykka program follow virtual time and the
-    seed. Otherwise they are real, which causes a warning unless it is False.
+    With `one_clock`, the timers, threads, clocks, dates and random numbers of a Pykka program follow virtual time and
+    the seed. Otherwise they are real, which causes a warning unless it is False.
     """
 
     wrong_context = WrongVirtualContext
@@ -222,14 +221,17 @@ class Virtual(System):
             promise = self._post_ask(name, message)
             if waits.wait(promise, timeout_s, self._cells[name]):
                 return promise.result()
-            raise AskTimeout(f"{name!r} did not answer {type(message).__name__} within {timeout_s:g} s of virtual time")
+            detail = f"within {timeout_s:g} s of virtual time{self._explain_timeout(timeout_s)}"
+            raise AskTimeout(f"{name!r} did not answer {type(message).__name__} {detail}")
         self.refuse_in_handler("ask()")
         promise = self._post_ask(name, message)
         if not self._run_to_promise(promise, timeout_s):
             detail = f"within {timeout_s:g} s of virtual time"
             if not self.ready and not self.heap:
                 detail = "and nothing is left to happen: a deadlock"
-            raise AskTimeout(f"{name!r} did not answer {type(message).__name__} {detail}{self._describe_waiting()}")
+            raise AskTimeout(
+                f"{name!r} did not answer {type(message).__name__} {detail}{self._explain_timeout(timeout_s)}"
+            )
         return self._result_of_ask(promise)
 
     def refuse_in_handler(self, doing: str) -> None:
@@ -322,11 +324,15 @@ class Virtual(System):
             return
         if timeout_s is None:
             raise pykka.Timeout("no answer, and nothing is left to happen: a deadlock")
-        raise pykka.Timeout(f"no answer in {timeout_s} s of virtual time{self._describe_waiting()}")
+        raise pykka.Timeout(f"no answer in {timeout_s} s of virtual time{self._explain_timeout(timeout_s)}")
 
-    def _describe_waiting(self) -> str:
-        """Only for the test. Actors may have timeouts all the time."""
-        return "" if self._waits is None or self._is_running else self._waits.describe_waiting()
+    def _explain_timeout(self, timeout_s: float) -> str:
+        """Return further clauses for the message of a timeout."""
+        if self._waits is None:
+            return ""
+        # Only the test learns who waits for whom. That takes long to find out, and actors may time out all the time.
+        waiting = "" if self._is_running else self._waits.describe_waiting()
+        return waiting + self._waits.polling.explain_timeout(timeout_s)
 
     def _run_to_promise(self, promise: Promise, timeout_s: float | None) -> bool:
         end = None
@@ -357,20 +363,23 @@ class Virtual(System):
         if self._waits is not None:
             self._waits.end_driving()
 
+    def _prepare(self, cell: Cell) -> None:
+        if self.one_clock and issubclass(cell.cls, PlainHost):
+            self._open_waits()  # The class may read a clock in `__init__`.
+
     def _launched(self, cell: Cell) -> None:
         if not isinstance(cell.actor, PlainHost):
             return
         waits = self._open_waits()
         waits.add_stack(cell)
         simulate_waits(waits)
-        warn_of_dates(waits, type(cell.actor._pykka_actor))
 
     def _open_waits(self) -> Waits:
         if self._waits is None:
             self._waits, self._can_inline = Waits(self, self._older_threads), False
             if self._is_running:
                 self._waits.begin_driving()
-            open_simulation(self._waits, list_replacements(one_clock=bool(self.one_clock)))
+            replace_standard_library(self._waits)
         return self._waits
 
     def _post_control(self, cell: Cell, control: Control, message: Any = None, *, first: bool = False) -> None:
@@ -557,7 +566,10 @@ class Virtual(System):
             if error.fault is None:
                 return
             error, on_purpose = error.fault, True
+        incarnation = cell.incarnation
         super()._crashed(cell, error, on_purpose=on_purpose)
+        if cell.state is State.RUNNING and cell.incarnation == incarnation:
+            return  # A Pykka actor has handled the failure itself.
         if self._raise_crashes and not on_purpose and not isinstance(error, Deadlock):
             self._surfaced = error
         elif isinstance(error, KeyboardInterrupt):

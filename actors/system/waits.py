@@ -7,6 +7,7 @@ other, so the seed decides who continues first.
 from __future__ import annotations
 
 import logging
+import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -25,7 +26,7 @@ from .errors import Deadlock, Interrupted, OnPurpose
 from .messages import Restart
 from .one_clock.callers import is_debugged
 from .one_clock.notices import Notices
-from .one_clock.polling import Polling
+from .one_clock.polling import CALL_NS, CHECK_NS, Polling
 from .one_clock.watchdog import Watchdog
 from .other_threads import OtherThreads, sleep_briefly
 from .promise import Promise
@@ -52,6 +53,7 @@ class Awaited(Enum):
     CONDITION = "an event, a lock, a queue or a condition"
     THREAD = "the end of a thread"
     SLEEP = "the end of a sleep"
+    NEXT_ROUND = "the next round of its loop"
 
 
 @dataclass(eq=False)
@@ -64,6 +66,11 @@ class _Wait:
     @property
     def is_over(self) -> bool:
         return self.promise.kept or self.has_expired
+
+    @property
+    def is_for_time(self) -> bool:
+        """Whether only the clock can end it."""
+        return self.awaited is Awaited.SLEEP or self.awaited is Awaited.NEXT_ROUND
 
 
 @dataclass(eq=False)
@@ -97,6 +104,7 @@ class Waits:
         self.runs = 0
         """How often anybody has run the system."""
         self.random = Random(f"program/{system.seed}")
+        self.uuid_random = Random(f"uuid/{system.seed}")
         self.notices = Notices(system.one_clock)
         self.polling = Polling(system, self.notices)
         self.watchdog = Watchdog(self)
@@ -213,18 +221,33 @@ class Waits:
 
     def wait(self, promise: Promise, timeout_s: float | None, awaited: Cell | Awaited) -> bool:
         """Wait in a handler or outside of actors, and return whether the promise is resolved. Raises Deadlock."""
-        self.polling.count_round(self._sleep_ns)
-        return self._wait(promise, None if timeout_s is None or timeout_s == inf else _to_ns(timeout_s), awaited)
+        self.polling.count_round(CALL_NS, self._pause_loop)
+        if timeout_s is None or timeout_s == inf:
+            return self._wait(promise, None, awaited)
+        is_resolved = self._wait(promise, _to_ns(timeout_s), awaited)
+        expires_silently = awaited is Awaited.CONDITION or awaited is Awaited.THREAD
+        if expires_silently and not is_resolved and not self.is_on_stack:
+            self._warn_if_polling_took(timeout_s)
+        return is_resolved
+
+    def _warn_if_polling_took(self, timeout_s: float) -> None:
+        """The timeouts of events, queues and threads have no message of ours that could say this."""
+        if timeout_s > 0 and (explanation := self.polling.explain_timeout(timeout_s)):
+            self.notices.warn(f"a wait of the test has timed out{explanation}", sys._getframe())
+
+    def count_check(self) -> None:
+        """The caller looks at a clock, a queue or the like, which may be a round of a loop that polls."""
+        self.polling.count_round(CHECK_NS, self._pause_loop)
 
     def read_clock_ns(self) -> int:
         """Return the time on the caller's clock."""
-        self.polling.count_round(self._sleep_ns)
+        self.count_check()
         runner = self._by_stack.get(current_stack())
         clock = None if runner is None else self.system._wrong_clocks.get(runner.cell.name)
         return self._lateness_ns + (self.system.clock_ns if clock is None else clock.at(self.system.clock_ns))
 
-    def _sleep_ns(self, time_ns: int) -> None:
-        self._wait(Promise(), time_ns, Awaited.SLEEP)
+    def _pause_loop(self, pause_ns: int) -> None:
+        self._wait(Promise(), pause_ns, Awaited.NEXT_ROUND)
 
     def _wait(self, promise: Promise, timeout_ns: int | None, awaited: Cell | Awaited) -> bool:
         if current_stack() in self._abandoned:
@@ -301,7 +324,7 @@ class Waits:
             return False
         system = self.system
         times_ns = [t_ns for t_ns in (end_ns, system.heap[0][0] if system.heap else None) if t_ns is not None]
-        with_older = any(wait.awaited is not Awaited.SLEEP for wait in tuple(self._open_waits))
+        with_older = any(not wait.is_for_time for wait in tuple(self._open_waits))
         is_held = self._threads.hold_clock(system.clock_ns, min(times_ns, default=None), with_older=with_older)
         return is_held or bool(system.ready)
 
@@ -335,7 +358,7 @@ class Waits:
     def _refuse_endless_wait(self, wait: _Wait, waited_ns: int) -> None:
         if waited_ns > _HOUR_NS and (self.system.one_clock or self.polling.has_paused):
             what = f"the program has waited for {_name(wait.awaited)} for {waited_ns / 1e9:.0f} s of virtual time"
-            raise _report_deadlock(what + self.describe_waiting())
+            raise _report_deadlock(what + self.describe_waiting() + self.polling.explain_timeout(waited_ns / 1e9))
 
     def _examine_blockage(self, runner: _Runner, blockage: Blockage) -> bool:
         """Deal with a turn that takes long in real time. Returns True if a thread continues without turns. An actor

@@ -7,7 +7,15 @@ from functools import cache
 from types import FrameType
 
 _TOOLS = ("raftyard", "pykka", "_pytest", "pytest", "pluggy", "xdist", "execnet", "hypothesis", "coverage", "debugpy")
-_GO_BETWEENS = ("concurrent.futures.thread", "concurrent.futures._base", "sched")
+_GO_BETWEENS = (
+    "concurrent.futures.thread",
+    "concurrent.futures._base",
+    "sched",
+    "email.utils",
+    "genericpath",
+    "http.cookiejar",
+    "http.cookies",
+)
 """These start threads and read clocks for whoever calls them."""
 
 

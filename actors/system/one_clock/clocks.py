@@ -1,25 +1,31 @@
-"""The clocks and the random numbers that a program reads."""
+"""The functions of `time`, and the random numbers that a program reads."""
 
 from __future__ import annotations
 
 import random
 import sys
 import time
+import uuid
 from collections.abc import Callable
 from functools import update_wrapper
-from inspect import isfunction
 from typing import Any
 
 from ..standard_waits import Replacement, find_program, simulated_sleep
 from ..waits import Waits
-from .callers import is_program, module_of
-from .unsimulated import warn_of_package
+from .callers import module_of
+from .unsimulated import warn_of_package, warn_of_real
 
 UPTIME_NS = 100_000 * 10**9
 """Where monotonic clocks begin, because programs use 0 for "long ago"."""
+_real_localtime = time.localtime
 
 
-class _Simulated:
+def read_wall_ns(waits: Waits) -> int:
+    """Return the nanoseconds since 1970 on the caller's virtual clock."""
+    return waits.system._epoch_ns + waits.read_clock_ns()
+
+
+class Simulated:
     """Replaces a function for the program. Not a function itself, which would become a method in a class."""
 
     def __init__(self, real: Callable[..., Any]) -> None:
@@ -28,6 +34,8 @@ class _Simulated:
         self._name = real.__name__
 
     def __call__(self, *arguments: Any, **options: Any) -> Any:
+        if arguments and self._only_converts(arguments):
+            return self._real(*arguments, **options)
         frame = sys._getframe(1)
         if (waits := find_program(frame)) is not None:
             if waits.system.one_clock:
@@ -40,6 +48,10 @@ class _Simulated:
     def __reduce__(self) -> str | tuple[Any, ...]:
         return self._real.__reduce__()
 
+    def _only_converts(self, arguments: tuple[Any, ...]) -> bool:
+        """Check whether the caller has passed a time, so that no clock is read."""
+        return False
+
     def _describe(self) -> str:
         return f"time.{self._name}"
 
@@ -47,14 +59,59 @@ class _Simulated:
         raise NotImplementedError
 
 
-class _Clock(_Simulated):
+class _Clock(Simulated):
     def _simulate(self, waits: Waits, *arguments: Any, **options: Any) -> float:
-        start_ns = waits.system._epoch_ns if self._name in ("time", "time_ns") else UPTIME_NS
-        shown_ns = start_ns + waits.read_clock_ns()
+        return self._read(waits, is_wall_clock=self._name in ("time", "time_ns"))
+
+    def _read(self, waits: Waits, *, is_wall_clock: bool) -> float:
+        shown_ns = read_wall_ns(waits) if is_wall_clock else UPTIME_NS + waits.read_clock_ns()
         return shown_ns if self._name.endswith("_ns") else shown_ns / 10**9
 
 
-class _SleepByName(_Simulated):
+class _ClockById(_Clock):
+    """`clock_gettime`, whose argument selects a clock."""
+
+    def _simulate(self, waits: Waits, *arguments: Any, **options: Any) -> float:
+        real_time: float = self._real(*arguments, **options)  # This raises the errors for invalid arguments.
+        names = [name for name, value in vars(time).items() if name.startswith("CLOCK_") and value == arguments[0]]
+        name = names[0] if names else ""
+        if name in ("CLOCK_REALTIME", "CLOCK_TAI"):
+            return self._read(waits, is_wall_clock=True)
+        if name.startswith(("CLOCK_MONOTONIC", "CLOCK_BOOTTIME", "CLOCK_UPTIME")):
+            return self._read(waits, is_wall_clock=False)
+        warn_of_real(waits, f"time.{self._name}({name or arguments[0]})", sys._getframe())
+        return real_time
+
+
+class _ProcessorClock(Simulated):
+    """Work takes no virtual time, so there is nothing that these clocks could follow."""
+
+    def _simulate(self, waits: Waits, *arguments: Any, **options: Any) -> Any:
+        warn_of_real(waits, self._describe(), sys._getframe())
+        return self._real(*arguments, **options)
+
+
+class _FromSeconds(Simulated):
+    """`localtime`, `gmtime` and `ctime`, which convert the current time unless they are given another."""
+
+    def _only_converts(self, arguments: tuple[Any, ...]) -> bool:
+        return arguments[0] is not None
+
+    def _simulate(self, waits: Waits, *arguments: Any, **options: Any) -> Any:
+        return self._real(read_wall_ns(waits) // 10**9, *arguments[1:], **options)
+
+
+class _FromLocalTime(Simulated):
+    """`asctime` and `strftime`, whose optional last argument is a result of `localtime`."""
+
+    def _only_converts(self, arguments: tuple[Any, ...]) -> bool:
+        return not isinstance(arguments[-1], str)
+
+    def _simulate(self, waits: Waits, *arguments: Any, **options: Any) -> Any:
+        return self._real(*arguments, _real_localtime(read_wall_ns(waits) // 10**9), **options)
+
+
+class _SleepByName(Simulated):
     def _describe(self) -> str:
         return "a sleep that is imported by name"
 
@@ -62,7 +119,7 @@ class _SleepByName(_Simulated):
         simulated_sleep.sleep(*arguments, takes_real_time=False)
 
 
-class _Random(_Simulated):
+class _Random(Simulated):
     def _describe(self) -> str:
         return "random"
 
@@ -70,30 +127,34 @@ class _Random(_Simulated):
         return getattr(waits.random, self._name)(*arguments, **options)
 
 
-def _replace(module: object, name: str, kind: type[_Simulated]) -> Replacement:
+class _RandomUuid(Simulated):
+    """Schedulers order simultaneous jobs by their IDs, so a replay needs the same ones."""
+
+    def _describe(self) -> str:
+        return "uuid4"
+
+    def _simulate(self, waits: Waits, *arguments: Any, **options: Any) -> uuid.UUID:
+        return uuid.UUID(int=waits.uuid_random.getrandbits(128), version=4)
+
+
+def _replace(module: object, name: str, kind: type[Simulated]) -> Replacement:
     real = getattr(module, name)
     return Replacement(module, name, real, kind(real))
 
 
-CLOCKS = [_replace(time, name + unit, _Clock) for name in ("time", "monotonic", "perf_counter") for unit in ("", "_ns")]
+def _replace_in_time(kind: type[Simulated], *names: str) -> list[Replacement]:
+    """Replace these functions and their variants for nanoseconds, as far as this platform has them."""
+    variants = [name + unit for name in names for unit in ("", "_ns")]
+    return [_replace(time, name, kind) for name in variants if hasattr(time, name)]
+
+
+CLOCKS = [
+    *_replace_in_time(_Clock, "time", "monotonic", "perf_counter"),
+    *_replace_in_time(_ClockById, "clock_gettime"),
+    *_replace_in_time(_FromSeconds, "localtime", "gmtime", "ctime"),
+    *_replace_in_time(_FromLocalTime, "asctime", "strftime"),
+]
+PROCESSOR_CLOCKS = _replace_in_time(_ProcessorClock, "process_time", "thread_time")
 RANDOM = [_replace(random, name, _Random) for name in random.__all__ if name.islower()]
+UUID4 = _replace(uuid, "uuid4", _RandomUuid)
 SLEEP_BY_NAME = _replace(time, "sleep", _SleepByName)
-
-
-def _find_date_reader(code: object) -> str | None:
-    """Name a function, or a method of a class, that seems to call `datetime.now`. That is written in C, so it can be
-    neither replaced nor observed."""
-    if isinstance(code, type):
-        members = [member for base in code.__mro__ if is_program(base.__module__) for member in vars(base).values()]
-        return next(filter(None, map(_find_date_reader, filter(isfunction, members))), None)
-    if not isfunction(code):
-        return None
-    names = code.__code__.co_names
-    return code.__qualname__ if "datetime" in names and ("now" in names or "utcnow" in names) else None
-
-
-def warn_of_dates(waits: Waits, code: object) -> None:
-    """Warn if the class of an actor, or the function of a thread, reads the real date."""
-    if waits.system.one_clock is not False and (reader := _find_date_reader(code)):
-        advice = "use datetime.fromtimestamp(time.time()) with one_clock=True"
-        waits.notices.warn(f"datetime.now in {reader} does not follow virtual time; {advice}", sys._getframe())

@@ -1,7 +1,8 @@
 """Lets time pass while a program polls. Work takes no virtual time, so a loop without a sleep would stop the clock.
 
-Polling cannot be told from a long calculation, so the first rounds of a loop are free. Further ones get pauses, which
-begin about as short as a real round, and grow, so that an hour takes seconds.
+Polling cannot be told from a long batch of work, so a loop has three phases. Its first rounds are free. Then, until
+they add up to a virtual second, its rounds take about as long as real ones, which is right for both. A loop that is
+still running then counts as polling: its pauses grow, so that a virtual hour takes seconds.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from functools import partial
-from threading import local
+from threading import current_thread, local
 from typing import TYPE_CHECKING
 
 from .notices import Notices
@@ -18,6 +19,9 @@ if TYPE_CHECKING:
     from ..virtual import Virtual
 
 FREE_ROUNDS, FREE_ROUNDS_ON_ONE_CLOCK = 50_000, 5_000
+CHECK_NS, CALL_NS = 5_000, 20_000
+"""What a round takes in the second phase: a look at a clock or a queue, and a message or the wait for its answer."""
+SECOND_PHASE_NS = 1_000_000_000
 MIN_PAUSE_NS, MAX_PAUSE_NS = 10_000, 100_000_000
 MAX_ACTORS_IN_LOOP = 1_000
 Visits = dict[str, int]
@@ -30,6 +34,8 @@ class _Loop(local):
     at_ns = -1
     began_ns = 0
     rounds = 0
+    owed_ns = 0
+    """The time of the rounds since its last pause."""
     visits: Visits = {}
 
 
@@ -42,12 +48,18 @@ class Polling:
         self._loop = _Loop()
         self._held: list[Callable[[], None]] = []
         self._hurried_ns = 0
-        self.has_paused = False
+        self._last_paused = ""
+        self._last_pause_ends_ns = -1
+
+    @property
+    def has_paused(self) -> bool:
+        """Whether any loop has used up its free rounds."""
+        return bool(self._last_paused)
 
     def begin_handler(self, visits: Visits) -> None:
         loop = self._loop
         loop.at_ns = loop.began_ns = self._system.clock_ns
-        loop.rounds, loop.visits = 0, visits
+        loop.rounds, loop.owed_ns, loop.visits = 0, 0, visits
 
     def _current_loop(self) -> _Loop:
         if self._loop.at_ns != self._system.clock_ns:
@@ -62,13 +74,18 @@ class Polling:
         visits[to] = visits.pop(to, 0) + 1
         if len(visits) > MAX_ACTORS_IN_LOOP:
             del visits[next(iter(visits))]
-        if visits[to] <= self._free_rounds:
+        paid_rounds = visits[to] - self._free_rounds
+        if paid_rounds <= 0:
             deliver(visits)
             return
-        self._note_polling(to)
+        now_ns = self._system.clock_ns
+        if paid_rounds * CALL_NS <= SECOND_PHASE_NS:
+            self._note_pause(to, CALL_NS)
+            self._system.schedule(now_ns + CALL_NS, partial(deliver, visits))
+            return
         if not self._held:
-            now_ns = self._system.clock_ns
             pause_ns = _limit_pause((now_ns - self._hurried_ns) // 10)
+            self._note_pause(to, pause_ns)
             self._system.schedule(now_ns + pause_ns, partial(self._deliver_held, self._held))
         self._held.append(partial(deliver, visits))
 
@@ -85,20 +102,43 @@ class Polling:
 
     # -- loops within a function
 
-    def count_round(self, sleep_ns: Callable[[int], None]) -> None:
-        """The caller reads a clock, or is about to wait. If it keeps doing so at one instant, let it sleep."""
+    def count_round(self, round_ns: int, pause: Callable[[int], None]) -> None:
+        """The caller reads a clock, or is about to wait. If it keeps doing so at one instant, let it pause."""
         loop = self._current_loop()
         loop.rounds += 1
-        if loop.rounds > self._free_rounds:
-            self._note_polling("a loop")
-            sleep_ns(_limit_pause((loop.at_ns - loop.began_ns) // 1_000))
-            loop.at_ns = self._system.clock_ns
+        if loop.rounds <= self._free_rounds:
+            return
+        spent_ns = loop.at_ns - loop.began_ns
+        if spent_ns < SECOND_PHASE_NS:
+            loop.owed_ns += round_ns
+            # A pause switches threads, which is slow, so one pays for many rounds.
+            if loop.owed_ns < max(MIN_PAUSE_NS, spent_ns // 100):
+                return
+            pause_ns, loop.owed_ns = loop.owed_ns, 0
+        else:
+            pause_ns = _limit_pause(spent_ns // 1_000)
+        self._note_pause(current_thread().name.removeprefix("raftyard-"), pause_ns)
+        pause(pause_ns)
+        loop.at_ns = self._system.clock_ns
 
-    def _note_polling(self, name: str) -> None:
+    # -- reporting
+
+    def explain_timeout(self, timeout_s: float) -> str:
+        """Return a further clause for a timeout that has just expired, if a loop has paused during it."""
+        began_ns = self._system.clock_ns - timeout_s * 1e9
+        if not self.has_paused or self._last_pause_ends_ns <= began_ns:
+            return ""
+        return (
+            f"; {self._last_paused} has not slept for thousands of rounds, so it counts as polling, and each round "
+            "takes virtual time; if that is finite work, let it call time.sleep(0.001) every thousand rounds"
+        )
+
+    def _note_pause(self, name: str, pause_ns: int) -> None:
         if not self.has_paused and self._system.one_clock is None:
             advice = "pass one_clock=True to notice that sooner"
             self._notices.warn(f"{name} seems to poll, so its rounds now take virtual time; {advice}", sys._getframe())
-        self.has_paused = True
+        self._last_paused = name
+        self._last_pause_ends_ns = self._system.clock_ns + pause_ns
 
 
 def _limit_pause(pause_ns: int) -> int:

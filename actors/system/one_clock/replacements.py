@@ -1,38 +1,59 @@
-"""Lists what a system replaces, both in the standard library and where the program has imported it by name."""
+"""Replaces parts of the standard library for a system, also where the program has imported them by name."""
 
 from __future__ import annotations
 
 import sys
 from types import ModuleType
 
-from ..standard_waits import Replacement
+from ..standard_waits import Replacement, open_simulation
+from ..waits import Waits
+from .busy_waits import BUSY_WAITS
 from .callers import is_program
-from .clocks import CLOCKS, RANDOM, SLEEP_BY_NAME
+from .clocks import CLOCKS, PROCESSOR_CLOCKS, RANDOM, SLEEP_BY_NAME, UUID4
+from .dates import DATES
 from .locks import LOCKS
+from .stored_clocks import find_stored_clocks
 from .threads import THREADS
-from .unsimulated import PROCESSES
+from .unsimulated import FILE_TIMES, PROCESSES
 
-_IMPORTED = {id(value): one for one in (*CLOCKS, *RANDOM, *LOCKS, SLEEP_BY_NAME) for value in (one.real, one.simulated)}
+_ONLY_ON_ONE_CLOCK = (*PROCESSOR_CLOCKS, *RANDOM, UUID4, *LOCKS, *BUSY_WAITS, *PROCESSES, *FILE_TIMES)
+_IMPORTABLE = (*CLOCKS, *PROCESSOR_CLOCKS, *RANDOM, UUID4, *LOCKS, SLEEP_BY_NAME)
+_BY_ID = {id(value): entry for entry in _IMPORTABLE for value in (entry.real, entry.simulated)}
 _searched: dict[str, tuple[ModuleType, int, list[Replacement]]] = {}
 """By name: a module, its number of globals at the time, and what it had imported. A test suite opens many systems."""
 
 
-def list_replacements(*, one_clock: bool) -> list[Replacement]:
-    """Without `one_clock`, only list what warns."""
-    replacements = [*CLOCKS, *THREADS, *([*RANDOM, *LOCKS, *PROCESSES] if one_clock else [])]
-    wanted = [one.simulated for one in (*replacements, SLEEP_BY_NAME)]
+def replace_standard_library(waits: Waits) -> None:
+    """Apply the replacements until the system is closed. Without `one_clock`, only apply those that warn."""
+    one_clock = waits.system.one_clock
+    replacements = [*CLOCKS, *THREADS]
+    if one_clock is not False:
+        replacements += DATES.values()
+    if one_clock:
+        replacements += _ONLY_ON_ONE_CLOCK
+    open_simulation(waits, [*replacements, *_list_imports([*replacements, SLEEP_BY_NAME])])
+    if one_clock:
+        stored = find_stored_clocks()
+        open_simulation(waits, stored.replacements)
+        stored.warn_of_remaining(waits.notices)
+
+
+def _list_imports(replacements: list[Replacement]) -> list[Replacement]:
+    """List the same replacements for the program's modules that have imported the originals by name."""
+    wanted = {id(replacement.simulated) for replacement in replacements}
+    imports = []
     for name, module in sys.modules.copy().items():
         # Subclasses may load themselves lazily when they are examined.
         if type(module) is ModuleType and is_program(name):
-            replacements += [one for one in _find_imports(name, module) if one.simulated in wanted]
-    return replacements
+            imports += [found for found in _find_imports(name, module) if id(found.simulated) in wanted]
+    return imports
 
 
 def _find_imports(name: str, module: ModuleType) -> list[Replacement]:
     known, size, imports = _searched.get(name, (None, 0, []))
     if known is not module or size != len(vars(module)):
         names = vars(module).copy()
-        found = {alias: _IMPORTED[id(value)] for alias, value in names.items() if id(value) in _IMPORTED}
-        imports = [one._replace(owner=module, name=alias) for alias, one in found.items()]
+        found = {alias: _BY_ID[id(value)] for alias, value in names.items() if id(value) in _BY_ID}
+        imports = [replacement._replace(owner=module, name=alias) for alias, replacement in found.items()]
         _searched[name] = module, len(names), imports
     return imports

@@ -14,7 +14,6 @@ from ..stack import ThreadStack, real_join, real_start
 from ..standard_waits import Replacement, find_program, find_simulation
 from ..waits import Awaited, Waits
 from .callers import module_of
-from .clocks import warn_of_dates
 from .locks import REAL_QUEUE
 
 _ENDED = "_raftyard_ended"
@@ -42,8 +41,7 @@ def _start(thread: Thread) -> None:
 
 
 def _start_simulated(thread: Thread, waits: Waits, find_pool: Callable[[], Any] | None) -> None:
-    run, target = thread.run, vars(thread).get("function") or vars(thread)["_target"] or type(thread)
-    warn_of_dates(waits, getattr(target, "__func__", target))
+    run = thread.run
 
     def run_in_turns() -> None:
         with starting_in(waits.system):

@@ -1,7 +1,8 @@
-"""Warns of event loops and processes, which always keep the real clock."""
+"""Warns of event loops, processes and the times of files, which always keep the real clock."""
 
 from __future__ import annotations
 
+import os
 import sys
 from functools import wraps
 from multiprocessing.process import BaseProcess
@@ -10,7 +11,9 @@ from types import FrameType
 from typing import Any
 
 from ..standard_waits import Replacement, find_program
+from ..waits import Waits
 from .callers import module_of
+from .places import replace_in_class
 
 _PACKAGES = ("asyncio", "concurrent", "multiprocessing", "subprocess")
 
@@ -21,7 +24,12 @@ def warn_of_package(package: str, frame: FrameType) -> None:
         frame = frame.f_back
     waits = find_program(frame)
     if waits is not None and waits.system.one_clock is not False:
-        waits.notices.warn(f"{package} does not follow virtual time, even with one_clock=True", frame)
+        warn_of_real(waits, package, frame)
+
+
+def warn_of_real(waits: Waits, name: str, frame: FrameType) -> None:
+    """Warn of something that no argument can make virtual."""
+    waits.notices.warn(f"{name} does not follow virtual time, even with one_clock=True", frame)
 
 
 def _add_warning(owner: type, method: str) -> Replacement:
@@ -35,4 +43,18 @@ def _add_warning(owner: type, method: str) -> Replacement:
     return Replacement(owner, method, real, warn_and_call)
 
 
+def _add_warning_to_file_time(name: str) -> Replacement:
+    real = vars(os.stat_result)[name]
+
+    def warn_and_read(status: os.stat_result) -> Any:
+        frame = sys._getframe(1)
+        waits = find_program(frame)
+        if waits is not None and waits.system.one_clock:
+            warn_of_real(waits, f"the time of a file (os.path.get{name[3:8]}, {name})", frame)
+        return real.__get__(status)
+
+    return replace_in_class(os.stat_result, name, property(warn_and_read))
+
+
+FILE_TIMES = [_add_warning_to_file_time(f"st_{kind}time{unit}") for kind in "acm" for unit in ("", "_ns")]
 PROCESSES = [_add_warning(Popen, "__init__"), _add_warning(BaseProcess, "start")]

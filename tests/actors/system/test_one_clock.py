@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import queue
 import random
 import socket
 import subprocess
@@ -9,13 +10,14 @@ import threading
 import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from datetime import UTC, datetime
+from contextlib import suppress
+from datetime import UTC, date, datetime
 from time import monotonic as read_clock, sleep
 
 import pykka
 import pytest
 
-from raftyard.actors.system import Deadlock, Probe, Virtual, other_threads, stack, waits
+from raftyard.actors.system import AskTimeout, Deadlock, Probe, Virtual, other_threads, stack, waits
 from raftyard.actors.system.one_clock import polling
 
 pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")
@@ -48,6 +50,7 @@ class Sessions(pykka.ThreadingActor):
 
 @pytest.fixture(autouse=True)
 def _short_limits(monkeypatch):
+    monkeypatch.setattr(polling, "SECOND_PHASE_NS", 2_000_000)
     monkeypatch.setattr(other_threads, "MAX_PATIENCE_NS", 0)  # Other tests may have left threads.
     monkeypatch.setattr(polling, "FREE_ROUNDS", 50)
     monkeypatch.setattr(polling, "FREE_ROUNDS_ON_ONE_CLOCK", 50)
@@ -132,6 +135,45 @@ def test_a_loop_that_only_reads_the_clock_ends(system):
     assert system.now_ns == pytest.approx(1_000_000, abs=20_000)
 
 
+def test_a_thread_that_polls_a_queue_lets_time_pass(system):
+    def poll():
+        while not taken:
+            with suppress(queue.Empty):
+                taken.append(jobs.get_nowait())
+
+    jobs, taken = queue.Queue(), []
+    threading.Timer(0.001, jobs.put, ["job"]).start()
+    start(poll).join()
+    assert taken == ["job"]
+
+
+@pytest.mark.slow
+def test_a_timeout_names_the_actor_that_polls(system):
+    def wait_in_vain():
+        pykka.ThreadingFuture().get(timeout=0.01)
+
+    Sessions.start([])
+    doer = Doer.start()
+    waits_that_time_out = [
+        wait_in_vain,
+        lambda: doer.ask(wait_in_vain),
+        lambda: doer.ask(lambda: sleep(1), timeout=0.01),
+    ]
+    for wait in waits_that_time_out:
+        with pytest.raises(pykka.Timeout, match="Sessions-1 has not slept .* counts as polling"):
+            wait()
+    with pytest.raises(AskTimeout, match="counts as polling"):
+        system.ask("Doer-1", int, 0.01)
+    with pytest.warns(RuntimeWarning, match="has timed out; Sessions-1 has not slept"):
+        assert not threading.Event().wait(0.01)
+
+
+def test_a_timeout_does_not_blame_a_loop_that_has_ended(system):
+    Doer.start().ask(lambda: [time.time() for _ in range(100)])
+    with pytest.raises(pykka.Timeout, match="^1 seconds$"):
+        pykka.ThreadingFuture().get(timeout=1)
+
+
 @pytest.mark.parametrize("kind", ["Lock", "RLock"])
 def test_the_workers_of_a_pool_take_turns_at_a_lock(system, kind):
     def work():
@@ -175,6 +217,9 @@ def test_other_threads_our_own_actors_and_logging_keep_real_time():
     ("name", "use"),
     [
         ("time.time", lambda: time.time() + 1),
+        ("datetime.now", lambda: datetime.now(UTC)),
+        ("date.today", lambda: str(date.today())),  # noqa: DTZ011
+        ("time.strftime", lambda: time.strftime("%Y")),
         ("time.monotonic", lambda: read_clock() + 1),
         ("sleep that is imported by name", lambda: sleep(0)),
         ("threading.Timer", lambda: threading.Timer(0, int).start()),
@@ -186,15 +231,6 @@ def test_by_default_real_time_causes_a_warning_that_names_the_argument(name, use
         Doer.start().ask(use)
     with warnings.catch_warnings(action="error"), Virtual(one_clock=False) as system, system.capture_pykka():
         Doer.start().ask(use)
-
-
-def test_an_actor_that_reads_the_real_date_is_named(system):
-    class Calendar(pykka.ThreadingActor):
-        def today(self):
-            return datetime.now(UTC)
-
-    with pytest.warns(RuntimeWarning, match="datetime.now in .*Calendar.today"):
-        Calendar.start()
 
 
 @pytest.mark.parametrize("one_clock", [True, False])

@@ -393,6 +393,61 @@ def test_classes_that_cannot_run_are_refused_with_the_reason(system):
     assert system.names() == ()
 
 
+@pytest.mark.parametrize("hook", ["_stop", "_actor_loop_setup", "_actor_loop_teardown", "_create_future"])
+def test_a_class_with_a_hook_that_no_system_calls_is_refused(system, hook):
+    cls = type("Custom", (ThreadingActor,), {hook: lambda *_: None})
+    with system.capture_pykka(), pytest.raises(TypeError, match=f"Custom has its own {hook}"):
+        cls.start()
+
+
+@pytest.mark.parametrize("calls_super", [False, True])
+def test_a_class_that_makes_its_own_reference_is_refused(system, calls_super):
+    class Named(ThreadingActor):
+        def __init__(self):
+            if calls_super:
+                super().__init__()
+            else:
+                self.actor_inbox, self.actor_stopped = self._create_actor_inbox(), threading.Event()
+            self.actor_urn = "named"
+            self._actor_ref = pykka.ActorRef(self)
+
+    with system.capture_pykka(), pytest.raises(TypeError, match="Named cannot run in a system"):
+        Named.start()
+    with pytest.raises(TypeError, match="Named cannot run in a system"):
+        system.spawn(Named, "named")
+
+
+class Survivor(Diary):
+    """Only an exception of the class KeyError stops it."""
+
+    def _handle_failure(self, exception_type, exception_value, traceback):
+        self.notes.append("handled")
+        if exception_type is KeyError:
+            super()._handle_failure(exception_type, exception_value, traceback)
+
+
+@pytest.mark.usefixtures("runtime")
+def test_a_class_that_handles_its_failures_survives_them():
+    notes = []
+    ref = Survivor.start(notes, fails_to_start=True)
+    ref.tell(divide_by_zero)
+    ref.ask("alive")
+    assert ref.stop()
+    assert notes == ["start", "handled", "handled", ZeroDivisionError, "alive", "stop"]
+
+
+@pytest.mark.expect_crash(raises=KeyError)
+@pytest.mark.usefixtures("runtime")
+def test_a_class_that_handles_its_failures_can_still_let_one_stop_it(caplog):
+    notes = []
+    ref = Survivor.start(notes)
+    ref.tell(lambda _: {}["missing"])
+    with pytest.raises(ActorDeadError):
+        ref.ask("alive")
+    assert notes[:2] == ["start", "handled"] and notes.count("handled") == 1
+    assert caplog.text.count("Unhandled exception") == 1
+
+
 def test_a_timeout_passes_in_virtual_time():
     with Virtual() as system, system.capture_pykka():
         ref = Diary.start()

@@ -22,6 +22,7 @@ def test_the_hooks_for_new_kinds_of_actors_are_there() -> None:
     for hook in ("_actor_loop", "_actor_loop_setup", "_actor_loop_running", "_actor_loop_teardown"):
         assert parameters(getattr(pykka.Actor, hook)) == ["self"]
     assert parameters(pykka.Actor._handle_receive) == ["self", "message"]
+    assert parameters(pykka.Actor._handle_failure) == ["self", "exception_type", "exception_value", "traceback"]
     assert parameters(pykka.Actor.on_failure) == ["self", "exception_type", "exception_value", "traceback"]
 
 
