@@ -186,10 +186,12 @@ class SecondWriter(Cause, frozen=True, kw_only=True):
 
 
 class SecondDatabase(Cause, frozen=True, kw_only=True):
-    """A replica of this `service`, which may be the same one, serves the files that a database replica would open."""
+    """A replica of this `service`, which may be the same one, serves the files that a database replica would open.
+    With `is_foreign`, that is the name of a container which does not belong to this cluster."""
 
     service: str
     volume: str
+    is_foreign: bool = False
     sentence = "a second database server would destroy the files in {volume}, which {service} has open"
 
 

@@ -244,6 +244,13 @@ KINDS: Mapping[str, Kind] = {
         command=LOGS,
         fails_after_s=0,
     ),
+    "database-ended": Kind(
+        severity="error",
+        sentence="The database {service} has shut down.",
+        reason="It has exited with code 0, so its restart policy does not start it again. Its logs may say why.",
+        command="raftyard restart {service}",
+        fails_after_s=3,
+    ),
     "exited": Kind(
         severity="warning",
         sentence="{replicas} exited with code {code}.",
@@ -419,7 +426,7 @@ KINDS: Mapping[str, Kind] = {
         severity="error",
         sentence="The data of {service} is at risk: the container {container} also writes to {volume}.",
         reason="Run `docker stop {container}` on its host. If both are meant to use the data, mount it read-only in "
-        "that container, or set shared: true in the volume's x-raftyard.",
+        "that container, or set shared: true in the volume's x-raftyard. Two database servers can never share files.",
         command=INSPECT,
     ),
     "run-by-compose": Kind(

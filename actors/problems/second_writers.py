@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 
 from ..responses import Danger
-from ..state.specs.database_files import find_database_files
+from ..state.specs.database_files import depends_on_image_command, find_database_files
 from ..state.specs.directories import is_directory
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import name_of, written_mounts
@@ -25,6 +25,8 @@ def list_second_writers(stack: str, before: Specs, after: Specs) -> Iterator[Dan
         mounts = [mount for spec in specs.values() for mount in written_mounts(spec) if name_of(mount, stack) == volume]
         if _has_two_servers(stack, volume, specs):
             effect = "Two database servers would destroy these files, so only one of them starts."
+        elif _count_databases(stack, volume, specs) > 1:
+            effect = "If they are database servers, only one of them starts, so give each its own volume."
         elif all(mount.shared for mount in mounts):
             continue
         else:
@@ -50,6 +52,14 @@ def _most_replicas(spec: ServiceSpec) -> int:
     if spec.is_global:
         return 1
     return spec.replicas if spec.autoscale is None else spec.autoscale.max
+
+
+def _count_databases(stack: str, volume: str, specs: Specs) -> int:
+    """Count the services that may be database servers on a volume. For some, only their images can tell."""
+    by_image = [spec for spec in specs.values() if depends_on_image_command(spec)]
+    found = [find_database_files(spec, stack) for spec in specs.values()]
+    in_volume = [files for files in found if files is not None and name_of(files.mount, stack) == volume]
+    return len(in_volume) if by_image else 0
 
 
 def _has_two_servers(stack: str, volume: str, specs: Specs) -> bool:

@@ -35,6 +35,7 @@ from ..responses import ProblemView
 from ..state.machine import ClusterState
 from ..state.queries.waiting_reasons import Obstacle, obstacle
 from ..state.services.starts.evidence import has_failed_first_start
+from ..state.specs.database_files import is_lasting_database
 from ..state.specs.directories import is_directory
 from ..state.tables import restarts
 from ..state.tables.exit_history import KEPT, Exit
@@ -71,6 +72,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """The number of slots in which that version has failed, even after its update was paused."""
     pending: int = 0
     given_up: int = 0
+    has_database_ended: bool = False
+    """Whether it is a database server that has exited with code 0, and is not restarted."""
     version: int = 1
     release: int = 0
     """After an update in a stack was paused: the release that began it."""
@@ -284,6 +287,12 @@ def _given_up(service: ServiceFacts) -> Found:
     return problem("failed", service=service.name, replicas=which, them=them, exit=how) | _output(service.exit)
 
 
+def _database_ended(service: ServiceFacts) -> Found:
+    if not service.has_database_ended:
+        return None
+    return problem("database-ended", service=service.name) | _output(service.exit)
+
+
 def _delayed(service: ServiceFacts) -> Found:
     is_long = service.waits_for_restart and service.exit_age_s >= DELAYED_S
     if not is_long or service.exit is None or not _is_down(service):
@@ -352,14 +361,17 @@ def _second_database(service: ServiceFacts) -> Found:
     notice = service.notice
     if not isinstance(notice, SecondDatabase):
         return None
-    if notice.service != service.name:
+    if notice.is_foreign:
+        advice = f"Stop it with `docker stop {quote(notice.service)}` on its host, or use another volume."
+    elif notice.service != service.name:
         advice = "Give each of these services its own volume."
     elif service.replicas == 1:
         advice = "Remove `shared` from the volume, so that the old replica stops first."
     else:
         advice = "Run one replica. For a failover, give PostgreSQL standbys, or give the stack copies."
     found = problem("second-database", service=service.name, problem=str(notice), reason=advice)
-    return found if service.replicas > 1 else found | {"command": INSPECT.format(service=quote(service.name))}
+    can_scale_down = service.replicas > 1 and not notice.is_foreign
+    return found if can_scale_down else found | {"command": INSPECT.format(service=quote(service.name))}
 
 
 def _overdue(service: ServiceFacts) -> Found:
@@ -446,6 +458,7 @@ FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _start,
     _loop,
     _given_up,
+    _database_ended,
     _data,
     _placement,
     _delayed,
@@ -557,6 +570,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         running=state.running_count(name),
         pending=record.pending,
         given_up=record.done - record.completed,
+        has_database_ended=bool(record.completed) and is_lasting_database(record.spec),
         version=record.version,
         update=_describe_update(update),
         update_message="" if update is None else update.message,

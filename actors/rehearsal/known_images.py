@@ -10,8 +10,9 @@ from ..state.specs.database_images import DECLARED_VOLUMES, REDIS, find_database
 
 _POSTGRES = frozenset({"postgres", "postgis", "pgvector"})
 """The images for which standbys are advised."""
-_STORES = DECLARED_VOLUMES | {"minio": "/data", "rabbitmq": "/var/lib/rabbitmq"}
-_VOLUMES = _STORES | dict.fromkeys(("wordpress", "nextcloud"), "/var/www/html")
+_STORE_VOLUMES = DECLARED_VOLUMES | {"minio": "/data", "rabbitmq": "/var/lib/rabbitmq"}
+_STORES = frozenset({*_STORE_VOLUMES, "valkey"})
+_VOLUMES = _STORE_VOLUMES | dict.fromkeys(("wordpress", "nextcloud"), "/var/www/html")
 _PROXIES = frozenset({"haproxy", "httpd", "nginx"})
 _OF_PROXIES = _PROXIES | frozenset("caddy envoy gateway ingress openresty proxy swag traefik varnish".split())
 _INFRASTRUCTURE = frozenset({*_STORES, *_PROXIES, "caddy", "elasticsearch", "memcached", "traefik"})

@@ -49,6 +49,8 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     """Whether it is unhealthy because somebody is stopping it. None until the engine has answered."""
     second_writer: Cause | None = None
     """Which container of another program writes to its data while it runs."""
+    runs_database: bool = False
+    """For a temporary replica: whether a user has started a database server in it."""
     has_listened: bool = False
     """For a database in its first start: whether that has ended."""
     late_port: int = 0

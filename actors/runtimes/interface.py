@@ -443,6 +443,10 @@ class VolumeWriter(msgspec.Struct, frozen=True, kw_only=True):
     key: ReplicaKey | None = None
     service: str = ""
     stack: str = ""
+    image: str = ""
+    command: tuple[str, ...] = ()
+    """With its entrypoint, as far as the engine knows it."""
+    env: Mapping[str, str] = {}
 
 
 class DirectoryState(msgspec.Struct, frozen=True, kw_only=True):
@@ -768,6 +772,10 @@ class RuntimeImages(Protocol):
     def list_volumes(self, wanted: DesiredReplica, image: str) -> tuple[str, ...]:
         """List the paths at which this image, which is here, declares volumes and the spec mounts nothing, so that each
         replica has data of its own."""
+        ...
+
+    def read_command(self, image: str) -> tuple[str, ...]:
+        """Return the entrypoint and the command of an image that is here."""
         ...
 
 

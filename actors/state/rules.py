@@ -234,6 +234,8 @@ class Rules(IntEnum):
     NEW_VOLUMES_AWAIT_DECISIONS = 19
     """A volume that is new to the cluster and has backups waits even if it has files. Its backups are listed again
     when their credentials change (`volumes/missing_data.py`)."""
+    DEPLOYMENTS_START_DATABASES = 19
+    """A deployment names the services that it starts again if they have exited with code 0 (`services/retries.py`)."""
     BUILDS_ARE_EXACT = 19
     """A deployment names the image of each build, which its services get whenever they start
     (`services/kept_images.py`)."""

@@ -169,7 +169,9 @@ def _is_up_to_date(client: Client, deployment: Deployment, before: StackDetail, 
     if any(service.get("is_leaving") for service in before["services"]):
         return False
     chosen = {service["name"] for service in deployed["services"]}
-    if not all(_is_settled(service) for service in before["services"] if service["name"] in chosen):
+    # A database that has shut down counts as completed until the deployment starts it.
+    services = [*before["services"], *deployed["services"]]
+    if not all(_is_settled(service) for service in services if service["name"] in chosen):
         return False
     for stack in poll(lambda: find_stack(client, deployment.name), min(MAX_LOOKUP_S, deployment.timeout_s)):
         if stack is None:

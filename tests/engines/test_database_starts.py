@@ -68,3 +68,34 @@ def test_an_import_is_finished_and_no_second_server_starts(raftyard, tmp_path, k
 
         project.run(f"docker exec {first} touch /tmp/hangs")
         until(lambda: project.run(running) not in ("", first), 60)
+
+
+@pytest.mark.parametrize("raftyard", ["docker"], indirect=True)
+def test_neither_run_nor_a_service_starts_beside_another_server_and_up_ends_a_shutdown(raftyard, tmp_path):
+    keys, directory, _ = DATABASES["postgres"]
+    db = keys | {"image": "ledger-db", "volumes": [f"data:{directory}"]}
+    db["healthcheck"] = {"test": "pg_isready -h 127.0.0.1", "interval": "1s", "start_period": "60s"}
+    volume = {"external": True, "name": "old_data"}
+    with closing(MovingProject(tmp_path / "ledger", raftyard.environment)) as project:
+        subprocess.run([ROOT / ".ci/engines", "import", raftyard.environment["DOCKER_HOST"], "postgres"], check=True)
+        project.run("docker tag postgres:15 ledger-db")  # Only its command says what it is.
+        project.write(json.dumps({"services": {"db": db}, "volumes": {"data": volume}}))
+        project.run(f"docker run -d --rm --name old-db -e POSTGRES_PASSWORD=example -v old_data:{directory} ledger-db")
+        try:
+            assert "docker stop old-db" in " ".join(project.run("raftyard up --yes", code=1).split())
+            until(
+                lambda: project.start("docker exec old-db pg_isready -h 127.0.0.1").communicate()[0].count("accep"), 60
+            )
+        finally:
+            project.run("docker stop old-db")
+        until(lambda: "second database" not in project.run("raftyard status"), 60)
+        project.run("raftyard up --yes")
+
+        refused = project.start("raftyard run db")
+        assert "second database server" in " ".join(refused.communicate()[0].split()) and refused.returncode
+        assert "dump complete" in project.run("raftyard run db pg_dump -h db -U postgres -c postgres")
+
+        project.run("raftyard exec db sh -c 'kill -INT 1'")
+        until(lambda: "has shut down" in project.run("raftyard status"), 60)
+        assert "up to date" not in project.run("raftyard up")
+        assert project.run("raftyard exec db psql -h 127.0.0.1 -U postgres -Atc 'select 1'") == "1"

@@ -46,7 +46,7 @@ def test_nothing_of_a_removed_cluster_runs_once_the_missing_host_returns(cluster
         options = f"--image traefik/whoami --replicas 3 -p {port}:80 --domain c{name}.test --cluster {name}"
         raftyard(cluster, f"service create web-{name} {options} --wait")
     until(lambda: all(all(find_traces(host, name)) for host in cluster.hosts for name in PORTS), PATIENCE_S)
-    others = [list_containers(host, "0") for host in cluster.hosts]
+    others = {host: set(list_containers(host, "0")) for host in hosts}
 
     cluster.kill(missing)
     try:
@@ -59,6 +59,7 @@ def test_nothing_of_a_removed_cluster_runs_once_the_missing_host_returns(cluster
 
     until(lambda: not any(any(find_traces(host, "staging")) for host in cluster.hosts), PATIENCE_S)
     until(lambda: not any((host.folder / "data-8000" / "staging").exists() for host in cluster.hosts), PATIENCE_S)
-    assert all(all(find_traces(host, "0")) for host in cluster.hosts)
-    assert [list_containers(host, "0") for host in cluster.hosts] == others
+    # The replica of the missing host may have been replaced meanwhile.
+    assert all(others[host] <= set(list_containers(host, "0")) for host in hosts)
+    until(lambda: all(find_traces(host, "0")[1:] == (True, True) for host in cluster.hosts), PATIENCE_S)
     assert raftyard(cluster, "cluster prune") == "no replicas of former clusters found\n"

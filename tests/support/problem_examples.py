@@ -302,6 +302,7 @@ EXAMPLES = {
     "A replica of web does not start: a second database server would destroy the files in data, which web has open.": (
         service(running=1, notice=SecondDatabase(service="web", volume="data"))
     ),
+    "The database web has shut down.": service(has_database_ended=True),
     "The health check of web does not work, and is ignored.": service(
         running=3, notice=BrokenCheck(CheckFailed(code=127, output="sh: curl: not found"))
     ),

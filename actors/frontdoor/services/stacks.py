@@ -34,6 +34,7 @@ from ...responses import Danger, StackDetail, StackDocument, StackList, StackWar
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
+from ...state.specs.database_files import is_lasting_database
 from ...state.specs.service import ServiceSpec, tidied
 from ...state.values import commands
 from ...state.values.departures import Leaver
@@ -150,9 +151,16 @@ class Stacks(Part):
             compose_labels=stack.compose_labels,
             inferred_restarts=stack.inferred_restarts if has_evidence else (),
             builds=self._select_builds(stack),
+            must_run=self._select_databases(stack),
             commit=request.commit if self._sender.has_rules(Rules.RELEASES_ARE_RECORDED) else "",
             backup_within_s=self._settings.choose_backup_time(request.backup_within_s, dict(stack.services).values()),
         )
+
+    def _select_databases(self, stack: StackSpec) -> tuple[str, ...]:
+        """Select the database servers, which start again if they have shut down. Other services may have finished."""
+        if not self._sender.has_rules(Rules.DEPLOYMENTS_START_DATABASES):
+            return ()
+        return tuple([name for name, spec in stack.services if is_lasting_database(spec)])
 
     def _select_builds(self, stack: StackSpec) -> dict[str, str]:
         """Select the exact images of the builds that are being deployed. Older hosts find them by their names."""

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from ...causes.kinds import Cause
 from ...messages import NodeAnswer, StartChannel
 from ...runtimes.interface import EngineRefused, ObservedReplica, Runtime
 from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.specs.service import is_temporary
 from ...system import Context
 from ..replica_table import ReplicaTable
+from ..volumes.writer_checks import WriterChecks
 from .sessions import Sessions
 
 
 class EngineChannels:
     """The part of an Engine that opens channels."""
 
-    def __init__(self, context: Context, runtime: Runtime | SimulatedEngine, table: ReplicaTable) -> None:
+    def __init__(
+        self, context: Context, runtime: Runtime | SimulatedEngine, table: ReplicaTable, writers: WriterChecks
+    ) -> None:
+        self._writers = writers
         self._context = context
         self._runtime = runtime
         self._table = table
@@ -27,12 +34,18 @@ class EngineChannels:
         seen = next((replica for key, replica in current.items() if (key.cluster, key.task) == asked), None)
         if seen is None:
             return
+        self._writers.check_command(self._table.wanted[seen.key], request.target, partial(self._answer, seen, request))
+
+    def _answer(self, seen: ObservedReplica, request: StartChannel, obstacle: Cause | None) -> None:
         channel = ""
         problem = ""
-        try:
-            channel = self._started(seen, request)
-        except EngineRefused as error:
-            problem = str(error)
+        if obstacle is not None:
+            problem = f"{obstacle}; specify a client or a shell as the command, such as sh"
+        else:
+            try:
+                channel = self._started(seen, request)
+            except EngineRefused as error:
+                problem = str(error)
         answer = NodeAnswer(ref=request.ref, node=request.name, value={"channel": channel, "problem": problem})
         self._context.send(request.reply_to, answer)
 

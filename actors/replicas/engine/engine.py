@@ -159,7 +159,7 @@ class Engine(Actor):
         self._volumes = EngineVolumes(context, kind, runtime, table, calls, refresh, report)
         self._pools = EnginePools(context, runtime, table, calls, refresh, self._hosts, self._volumes.storage)
         self._predecessors = Predecessors()
-        self._writers = WriterChecks(table, calls)
+        self._writers = WriterChecks(table, calls, self._images.keeper.on_this_machine)
         self._second_writers = SecondWriters(context, table, calls, report)
         self._cleanup = Cleanup(context, table, self._images, self._volumes.storage, is_busy=lambda: bool(self._busy))
         self._removed = RemovedClusters(context, table, list_busy=lambda: self._touched)
@@ -191,7 +191,7 @@ class Engine(Actor):
         self._outage = Outage(context, kind, runtime, table, checks, self._lost_after_s, self._follow_outage)
 
         # Reports and answers
-        self._channels = EngineChannels(context, runtime, table)
+        self._channels = EngineChannels(context, runtime, table, self._writers)
         self._reports = AgentReports(
             context,
             kind,

@@ -7,14 +7,16 @@ from contextlib import suppress
 
 from ...causes.kinds import SecondWriter
 from ...messages import Message
-from ...runtimes.interface import DataMount, EngineRefused, ReplicaKey, RuntimeVolumes, VolumeWriter
+from ...runtimes.interface import DataMount, DesiredReplica, EngineRefused, ReplicaKey, RuntimeVolumes, VolumeWriter
 from ...runtimes.volume_writers import data_mounts
+from ...state.specs.database_files import find_database_files
 from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult
 from ..listing import Listing
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
+from .writer_checks import is_server_on
 
 LOOK_S = 5.0
 """The time from a change in the engine to the next look, and between looks while there is a second writer."""
@@ -56,17 +58,17 @@ class SecondWriters:
         """Handle its own timer. Returns False for all other messages."""
         if not isinstance(message, _LookForWriters):
             return False
-        exclusive = self._list_exclusive()
+        guarded = self._list_guarded()
         self._is_due = False
 
         def done(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
             if not result.problem:
-                self._note_writers(exclusive, [writer for writer in result.value if writer.key is None])
+                self._note_writers(self._find_intruders(guarded, result.value))
 
-        if mounts := tuple(dict.fromkeys([mount for own in exclusive.values() for mount in own])):
+        if mounts := tuple(dict.fromkeys([mount for own in guarded.values() for mount in own])):
             self._calls.run(RuntimeVolumes.writers, mounts, lane="read", then=done)
         else:
-            self._note_writers({}, [])
+            self._note_writers({})
         return True
 
     def _look_soon(self) -> None:
@@ -74,30 +76,50 @@ class SecondWriters:
             self._is_due = True
             self._context.after(LOOK_S, _LookForWriters())
 
-    def _list_exclusive(self) -> dict[ReplicaKey, list[DataMount]]:
-        """List the data of running replicas that is not declared as shared."""
-        exclusive = {}
+    def _list_guarded(self) -> dict[ReplicaKey, list[DataMount]]:
+        """List the data of running replicas that is not declared as shared, or has the files of a database."""
+        guarded = {}
         for replica in self._table.running.values():
             wanted = self._table.wanted.get(replica.key)
             if wanted is None:
                 continue
-            if targets := [allowed.target for allowed in wanted.allowed_writers if not allowed.includes_outsiders]:
+            rules = wanted.allowed_writers
+            if targets := [rule.target for rule in rules if rule.is_database or not rule.includes_outsiders]:
                 with suppress(EngineRefused):
-                    exclusive[wanted.key] = [mount for mount in data_mounts(wanted) if mount.target in targets]
-        return exclusive
+                    guarded[wanted.key] = [mount for mount in data_mounts(wanted) if mount.target in targets]
+        return guarded
 
-    def _note_writers(self, exclusive: dict[ReplicaKey, list[DataMount]], writers: list[VolumeWriter]) -> None:
+    def _find_intruders(
+        self, guarded: dict[ReplicaKey, list[DataMount]], writers: tuple[VolumeWriter, ...]
+    ) -> dict[ReplicaKey, list[SecondWriter]]:
+        """Find the containers of other programs that must not write to the data of each replica."""
+        commands = {writer.key: writer.command for writer in writers}
+        foreign = [(writer, mount) for writer in writers if writer.key is None for mount in writer.mounts]
+        intruders: dict[ReplicaKey, list[SecondWriter]] = {}
+        for key, mounts in guarded.items():
+            wanted = self._table.wanted.get(key)
+            for writer, mount in foreign:
+                if wanted and mount in mounts and not self._may_write(writer, mount, wanted, commands.get(key, ())):
+                    intruders.setdefault(key, []).append(SecondWriter(writer=writer.name, volume=mount.source))
+        return intruders
+
+    def _may_write(
+        self, writer: VolumeWriter, mount: DataMount, wanted: DesiredReplica, command: tuple[str, ...]
+    ) -> bool:
+        """Check whether the data is open to other programs. Even then, a database's files take no second server."""
+        if not any(rule.includes_outsiders for rule in wanted.allowed_writers if rule.target == mount.target):
+            return False
+        files = find_database_files(wanted.spec, wanted.stack, command)
+        return files is None or not files.location or not is_server_on(files, writer, self._table)
+
+    def _note_writers(self, intruders: dict[ReplicaKey, list[SecondWriter]]) -> None:
         now_ns = self._context.now_ns()
-        self._since_ns = {writer.name: self._since_ns.get(writer.name, now_ns) for writer in writers}
-        lasting = [writer for writer in writers if now_ns - self._since_ns[writer.name] >= ns_from_s(TOLERATED_S)]
+        names = [fact.writer for facts in intruders.values() for fact in facts]
+        self._since_ns = {name: self._since_ns.get(name, now_ns) for name in names}
+        oldest_ns = now_ns - ns_from_s(TOLERATED_S)
         for key, tracked in self._table.tracked.items():
-            facts = [
-                SecondWriter(writer=writer.name, volume=mount.source)
-                for writer in lasting
-                for mount in writer.mounts
-                if mount in exclusive.get(key, ())
-            ]
-            tracked.second_writer = facts[0] if facts else None
+            lasting = [fact for fact in intruders.get(key, ()) if self._since_ns[fact.writer] <= oldest_ns]
+            tracked.second_writer = lasting[0] if lasting else None
         self._send_reports()
-        if writers:
+        if names:
             self._look_soon()

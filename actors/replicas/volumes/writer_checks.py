@@ -7,48 +7,60 @@ just before each start, so containers of Docker Compose and `docker run` count, 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from shlex import quote
+
+from msgspec.structs import replace
 
 from ...causes.kinds import (
     Cause,
     OtherWriter,
+    Quote,
     SecondDatabase,
     WaitsForWriter,
     WaitsForWriterList,
     WriterIsEnding,
 )
+from ...messages import ChannelTarget
 from ...runtimes.interface import (
     DataMount,
     DesiredReplica,
     EngineRefused,
     ObservedReplica,
     ReplicaKey,
+    RuntimeImages,
     RuntimeVolumes,
     VolumeWriter,
 )
 from ...runtimes.volume_writers import as_writer, data_mounts, select_writers
-from ...state.specs.database_files import find_database_files
-from ...state.specs.volumes import allows_outsiders, written_mounts
+from ...state.specs.database_files import DatabaseFiles, depends_on_image_command, find_database_files
+from ...state.specs.service import ServiceSpec, is_temporary
+from ...state.specs.volumes import SLOT, allows_outsiders, written_mounts
 from ...state.values.volume_sharing import AllowedWriters
 from ..engine_messages import CallResult
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 
+Verdict = Callable[[Cause | None], None]
+"""Receives the obstacle that a check has found, or None."""
+
 
 class WriterChecks:
     """The part of an Engine that checks for other writers before each start."""
 
-    def __init__(self, table: ReplicaTable, calls: RuntimeCalls) -> None:
+    def __init__(
+        self, table: ReplicaTable, calls: RuntimeCalls, on_this_machine: Callable[[DesiredReplica], DesiredReplica]
+    ) -> None:
         self._table = table
         self._calls = calls
+        self._on_this_machine = on_this_machine
         self._starting: dict[ReplicaKey, VolumeWriter] = {}
         """Replicas that have passed their check, and that the engine may not list yet."""
-        self._unlisted: dict[ReplicaKey, list[VolumeWriter]] = {}
+        self._unlisted: dict[int, list[VolumeWriter]] = {}
         """For each check in progress, the replicas that have been starting at any time since it began."""
+        self._last_check = 0
 
-    def check_writers(
-        self, wanted: DesiredReplica, kept: ObservedReplica | None, then: Callable[[Cause | None], None]
-    ) -> None:
+    def check_writers(self, wanted: DesiredReplica, kept: ObservedReplica | None, then: Verdict) -> None:
         """Pass on the reason to wait. If there is none, call `finish_start` after the attempt to start. `kept` is the
         container that the replica would get, which `docker start` may have started already."""
         own = (wanted.key,) if kept is None else (wanted.key, kept.key)
@@ -60,27 +72,93 @@ class WriterChecks:
             then(None)
             return
 
-        def decide(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
-            unlisted = select_writers(mounts, self._unlisted.pop(wanted.key))
-            if result.problem:
-                reason: Cause | None = WaitsForWriterList(result.reason)
-            else:
-                writers = [writer for writer in (*result.value, *unlisted) if writer.key not in own]
-                reason = self._reason_to_wait(wanted, writers)
+        def decide(image_command: tuple[str, ...], writers: list[VolumeWriter]) -> None:
+            reason = self._reason_to_wait(wanted, image_command, [other for other in writers if other.key not in own])
             if not reason:
-                writer = self._starting[wanted.key] = as_writer(wanted)
+                writer = self._starting[wanted.key] = replace(as_writer(wanted), command=image_command)
                 for others in self._unlisted.values():
                     others.append(writer)
             then(reason)
 
-        self._unlisted[wanted.key] = list(self._starting.values())
-        self._calls.run(RuntimeVolumes.writers, mounts, lane="call", then=decide)
+        def list_writers(image_command: tuple[str, ...]) -> None:
+            self._list_writers(mounts, partial(decide, image_command), failed=then)
+
+        if any(allowed.is_database for allowed in wanted.allowed_writers):
+            self._read_image_command(wanted, wanted.spec, list_writers, failed=then)
+        else:
+            list_writers(())
+
+    def check_command(self, wanted: DesiredReplica, target: ChannelTarget, then: Verdict) -> None:
+        """Pass on why a user's command must not run in a replica: it would start a second server on a database's
+        files. The replica of `run` only sleeps, so the check before its start cannot tell."""
+        if target.port or not wanted.spec.volumes:
+            then(None)
+            return
+        spec = _with_command(wanted.spec, target)
+
+        def find_files(image_command: tuple[str, ...]) -> None:
+            files = find_database_files(spec, wanted.stack, image_command)
+            if files is None or not files.is_server:
+                then(None)
+            elif files.is_in_network and is_temporary(wanted.spec):
+                then(Quote(f"a database server on another host may have the files in {files.mount.source} open"))
+            else:
+                mounts = tuple([mount for mount in data_mounts(wanted) if mount.target == files.mount.target])
+                self._list_writers(mounts, partial(decide, files), failed=then)
+
+        def decide(files: DatabaseFiles, writers: list[VolumeWriter]) -> None:
+            for writer in writers:
+                # Within one container, the database's own lock works.
+                if writer.key != wanted.key and is_server_on(files, writer, self._table):
+                    then(self._describe_server(writer, writer.mounts[0].source))
+                    return
+            if is_temporary(wanted.spec) and wanted.key in self._table.wanted:
+                self._table.tracked[wanted.key].runs_database = True
+            then(None)
+
+        self._read_image_command(wanted, spec, find_files, failed=then)
+
+    def _read_image_command(
+        self, wanted: DesiredReplica, spec: ServiceSpec, then: Callable[[tuple[str, ...]], None], failed: Verdict
+    ) -> None:
+        """Pass on what the image of a replica runs by default, if only that can tell whether it is a database."""
+
+        def done(result: CallResult[tuple[str, ...]]) -> None:
+            if result.problem == "away":
+                failed(WaitsForWriterList(result.reason))
+            else:
+                then(result.value or ())  # Without its image, nothing starts anyway.
+
+        if depends_on_image_command(spec):
+            image = self._on_this_machine(wanted).image or spec.image
+            self._calls.run(RuntimeImages.read_command, image, lane="call", then=done)
+        else:
+            then(())
+
+    def _list_writers(
+        self, mounts: tuple[DataMount, ...], then: Callable[[list[VolumeWriter]], None], failed: Verdict
+    ) -> None:
+        """Pass on who writes to this data, including replicas that are starting."""
+        self._last_check += 1
+        check = self._last_check
+
+        def done(result: CallResult[tuple[VolumeWriter, ...]]) -> None:
+            unlisted = select_writers(mounts, self._unlisted.pop(check))
+            if result.problem:
+                failed(WaitsForWriterList(result.reason))
+            else:
+                then([*result.value, *unlisted])
+
+        self._unlisted[check] = list(self._starting.values())
+        self._calls.run(RuntimeVolumes.writers, mounts, lane="call", then=done)
 
     def finish_start(self, key: ReplicaKey) -> None:
         """Note that the engine has started a replica, or has failed to."""
         self._starting.pop(key, None)
 
-    def _reason_to_wait(self, wanted: DesiredReplica, writers: Iterable[VolumeWriter]) -> Cause | None:
+    def _reason_to_wait(
+        self, wanted: DesiredReplica, image_command: tuple[str, ...], writers: Iterable[VolumeWriter]
+    ) -> Cause | None:
         """Name the first unexpected writer, and what to do about it."""
         by_target = {allowed.target: allowed for allowed in wanted.allowed_writers}
         for writer in writers:
@@ -90,23 +168,30 @@ class WriterChecks:
                     continue
                 if not self._is_expected(writer, wanted, mount, allowed):
                     return self._describe_writer(writer, wanted, mount.source)
-                if allowed.is_database and self._serves_same_files(writer, wanted):
+                if allowed.is_database and self._serves_same_files(writer, wanted, image_command):
                     if self._is_leaving(writer, wanted):
                         return WriterIsEnding(writer=writer.name, volume=mount.source)
-                    return SecondDatabase(service=writer.service, volume=mount.source)
+                    return self._describe_server(writer, mount.source)
         return None
 
-    def _serves_same_files(self, writer: VolumeWriter, wanted: DesiredReplica) -> bool:
-        """Check whether a writer is a server on the files of a database replica, in whatever stack."""
-        if writer.key is None:
-            return False
+    def _serves_same_files(self, writer: VolumeWriter, wanted: DesiredReplica, image_command: tuple[str, ...]) -> bool:
+        """Check whether a writer is a server on the files of a database replica, whoever has started it."""
         if _is_of_same_stack(writer, wanted) and writer.service == wanted.service:
             return True
-        other = self._table.wanted.get(writer.key)
-        files = find_database_files(wanted.spec, wanted.stack)
-        if other is None or files is None:
+        files = find_database_files(wanted.spec, wanted.stack, image_command)
+        if files is None or not files.is_server:
             return False
-        return files.is_served_by(find_database_files(other.spec, other.stack))
+        other = None if writer.key is None else self._table.wanted.get(writer.key)
+        if other is None:
+            return bool(files.location) and is_server_on(files, writer, self._table)
+        if self._table.tracked[other.key].runs_database:
+            return True
+        return files.is_served_by(find_database_files(other.spec, other.stack, writer.command))
+
+    def _describe_server(self, writer: VolumeWriter, volume: str) -> SecondDatabase:
+        if writer.key in self._table.wanted:
+            return SecondDatabase(service=writer.service, volume=volume)
+        return SecondDatabase(service=writer.name, volume=volume, is_foreign=True)
 
     def _is_expected(
         self, writer: VolumeWriter, wanted: DesiredReplica, mount: DataMount, allowed: AllowedWriters
@@ -143,6 +228,25 @@ class WriterChecks:
         else:
             stop = f"remove {writer.service} from the other Raftyard cluster on the host of {wanted.node}"
         return OtherWriter(runtime=wanted.kind, writer=writer.name, volume=volume, remedy=stop)
+
+
+def is_server_on(files: DatabaseFiles, writer: VolumeWriter, table: ReplicaTable) -> bool:
+    """Check whether a writer to the mount with these files is a database server on them."""
+    replica = None if writer.key is None else table.wanted.get(writer.key)
+    if replica is None:
+        return files.is_served_by_container(writer.image, writer.command, writer.env)
+    if table.tracked[replica.key].runs_database:
+        return True
+    spec = replica.spec
+    command = writer.command or (*(spec.entrypoint or ()), *spec.command)
+    return files.is_served_by_container(spec.image, command, spec.env)
+
+
+def _with_command(spec: ServiceSpec, target: ChannelTarget) -> ServiceSpec:
+    """Describe a user's command as a service. In a replica, even the volume of a slot is one that others can have."""
+    volumes = tuple([replace(mount, source=mount.source.replace(SLOT, "SLOT")) for mount in spec.volumes])
+    env = {**spec.env, **target.env}
+    return replace(spec, entrypoint=None, command=target.command, env=env, volumes=volumes, standbys=0)
 
 
 def _is_of_same_stack(writer: VolumeWriter, wanted: DesiredReplica) -> bool:

@@ -55,3 +55,6 @@ class NoImages:
 
     def list_volumes(self, wanted: DesiredReplica, image: str) -> tuple[str, ...]:
         return ()
+
+    def read_command(self, image: str) -> tuple[str, ...]:
+        return ()

@@ -73,6 +73,8 @@ class SimulatedImages:
         self.with_volumes: tuple[str, ...] = (DECLARES_VOLUME,)
         """Parts of the names of images that declare volumes."""
         self.volume_path = DECLARED_PATH
+        self.commands: dict[str, tuple[str, ...]] = {}
+        """What images run by default, by a part of their names."""
         self.registry = SimulatedRegistry()
         """Several engines can share a registry."""
         self.names: dict[str, str] = {}
@@ -114,6 +116,13 @@ class SimulatedImages:
     def list_volumes(self, wanted: DesiredReplica, image: str) -> Steps[tuple[str, ...]]:
         yield from ()
         return (self.volume_path,) if any(name in image for name in self.with_volumes) else ()
+
+    def read_command(self, image: str) -> Steps[tuple[str, ...]]:
+        yield from ()
+        return self.find_command(image)
+
+    def find_command(self, image: str) -> tuple[str, ...]:
+        return next((command for name, command in self.commands.items() if name in image), ())
 
     def pull(self, image: str, *, asks_registry: bool) -> str:
         """Pull an image. Every image has a digest, unless it was built or its name contains `missing`; such images are

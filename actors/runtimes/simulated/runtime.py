@@ -154,6 +154,7 @@ class SimulatedEngine:
             lambda: [replica.wanted for replica in self._replicas.values()],
             lambda: [replica.wanted for replica in self._replicas.values() if replica.state == "running"],
             lambda: self._now_ns,
+            self.images.find_command,
         )
         self.pools = SimulatedPools(self.volumes, self._check_responds)
         self.databases = SimulatedDatabases(

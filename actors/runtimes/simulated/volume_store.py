@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager
 from hashlib import sha256
 
 import msgspec
+from msgspec.structs import replace
 
 from ...messages import VolumeSettings
 from ...state.specs.directories import is_directory
@@ -40,7 +41,9 @@ class SimulatedVolumes:
         replicas: Callable[[], list[DesiredReplica]],
         running: Callable[[], list[DesiredReplica]],
         now_ns: Callable[[], int],
+        find_command: Callable[[str], tuple[str, ...]],
     ) -> None:
+        self._find_command = find_command
         self._lock = lock
         self._check_responds = check_responds
         self._replicas = replicas
@@ -48,6 +51,7 @@ class SimulatedVolumes:
         self._now_ns = now_ns
         self.outsiders: dict[str, tuple[str, ...]] = {}
         """Running containers that Raftyard has not started, with the volumes and directories to which they write."""
+        self.outsider_commands: dict[str, tuple[str, ...]] = {}
         self.anonymous: dict[SlotData, SimulatedVolume] = {}
         self.empty_paths: tuple[str, ...] = ()
         """Where backups find no files in anonymous volumes."""
@@ -105,10 +109,17 @@ class SimulatedVolumes:
 
     def _find_writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
         with self._lock:
-            running = [as_writer(replica) for replica in self._running()]
+            running = [self._as_writer(replica) for replica in self._running()]
         for name, volumes in self.outsiders.items():
-            running.append(VolumeWriter(name=name, mounts=tuple(map(DataMount, volumes))))
+            command = self.outsider_commands.get(name, ())
+            running.append(VolumeWriter(name=name, mounts=tuple(map(DataMount, volumes)), command=command))
         return select_writers(mounts, running)
+
+    def _as_writer(self, replica: DesiredReplica) -> VolumeWriter:
+        """Like a real engine, report the command of the image unless the spec replaces it."""
+        spec = replica.spec
+        command = () if spec.entrypoint or spec.command else self._find_command(spec.image)
+        return replace(as_writer(replica), command=command)
 
     def is_mounted(self, name: str) -> bool:
         """Check whether a replica has a volume, even if the replica has ended."""

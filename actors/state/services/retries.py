@@ -26,6 +26,15 @@ def retry_failures(tables: ClusterTables, change: Change, service: Service) -> b
     return True
 
 
+def start_completed(tables: ClusterTables, service: Service) -> bool:
+    """Start the replicas again that have exited with code 0, and return whether there are any."""
+    if not service.completed:
+        return False
+    service.set_restarts(restarts.revived(service.restarts, tables.clock_ms, restarts.COMPLETED))
+    tables.services.settle(service)
+    return True
+
+
 def waits_for_newer_image(service: Service) -> bool:
     """Check whether failed replicas would start with an image that a deployment may be about to replace."""
     return service.is_looking and service.held > service.done

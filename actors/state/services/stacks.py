@@ -23,6 +23,7 @@ from .joint_restarts import free_swapped_ports, leave_docker_networks
 from .kept_images import keep_build
 from .like_compose import tell_hosts
 from .pre_start import list_kept_steps, renew_together
+from .retries import start_completed
 from .running_jobs import select_runs
 from .standby_checks import check_standbys
 
@@ -69,6 +70,8 @@ def put_stack(
         keep_build(tables, change, service, command)
         if command.looks_up:  # A rollback has no document.
             service.has_inferred_restart = name in command.inferred_restarts
+        if name in command.must_run:
+            is_changed |= start_completed(tables, service)
         if service.rerun == "due":
             service_commands.restart(tables, change, service)
             service.rerun, is_changed = "begun", True

@@ -7,11 +7,19 @@ from __future__ import annotations
 
 import posixpath
 import re
-from itertools import pairwise
+from collections.abc import Mapping, Sequence
 
 import msgspec
 
 from .containers import Mount
+from .database_commands import (
+    has_only_options,
+    list_stated_directories,
+    names_server,
+    runs_server,
+    split_command,
+    without_entrypoint,
+)
 from .database_images import MYSQL, POSTGRES, REDIS, Database, find_database
 from .directories import contains, normalized
 from .service import ServiceSpec
@@ -19,8 +27,10 @@ from .volumes import is_on_one_engine, name_of, written_mounts
 
 _OF_TASK = "{{.Task."
 """With such a placeholder in a name or path, each replica has its own."""
-_BEFORE_PROGRAM = re.compile(r"exec|then|else|--|-[elux]*c[elux]*|[;&\n]|.*\.sh")
-"""The words of a command after which a program is named."""
+_IN_OWN_IMAGES = (POSTGRES, MYSQL)
+"""The databases that are recognised in any image. Other programs use the directories of the others, too."""
+_MAJOR = re.compile(r"/var/lib/postgresql/(\d+)")
+_SETTINGS_FOLDER = re.compile(r"/etc(/|$)|/(conf|config|conf\.d)/?$")
 
 
 class DatabaseFiles(msgspec.Struct, frozen=True, kw_only=True):
@@ -29,6 +39,11 @@ class DatabaseFiles(msgspec.Struct, frozen=True, kw_only=True):
 
     mount: Mount
     location: str = ""
+    database: Database = POSTGRES
+    is_server: bool = False
+    """True also for a server without a `location`, whose configuration may name other files."""
+    own_folder: str = ""
+    """The name of the folder within the mount that the service has chosen for the files, if it has."""
 
     @property
     def is_in_network(self) -> bool:
@@ -40,22 +55,54 @@ class DatabaseFiles(msgspec.Struct, frozen=True, kw_only=True):
         """Check whether another service is a second server on these files."""
         return other is not None and self.location == other.location != ""
 
+    def is_served_by_container(self, image: str, command: Sequence[str], env: Mapping[str, str]) -> bool:
+        """Check whether a container that writes to the same mount is a server on these files. `command` is complete,
+        with its entrypoint."""
+        database, words = self.database, split_command(command)
+        arguments = without_entrypoint(words)
+        stated = list_stated_directories(database, env, words)
+        if self.own_folder and stated and self.own_folder not in [_name_folder(path) for _, path in stated]:
+            return False
+        if "--sentinel" in words:
+            return False
+        if names_server(database, words):
+            return True
+        if find_database(image) is database:
+            is_bitnami_server = bool(arguments) and arguments[0].endswith("/run.sh") and "bitnami" in arguments[0]
+            return is_bitnami_server or runs_server(database, arguments)
+        # An image that was built from the database's has its variables, and passes options to the server.
+        return bool(stated and arguments) and runs_server(database, arguments)
 
-def find_database_files(spec: ServiceSpec, stack: str = "") -> DatabaseFiles | None:
-    """Find the database files that all replicas of a service would share. None for all other services."""
+
+def find_database_files(spec: ServiceSpec, stack: str = "", image_command: Sequence[str] = ()) -> DatabaseFiles | None:
+    """Find the database files that all replicas of a service would share. None for all other services.
+
+    `image_command` is what the image runs by default. Only hosts know it, see `depends_on_image_command`.
+    """
     if not spec.volumes or spec.is_job or spec.standbys:
         return None
-    database = find_database(spec.image)
+    database, words = find_database(spec.image), _split_own_command(spec)
     if database is None:
-        return _find_in_own_image(spec)
-    words = _split_command(spec)
-    is_server = _runs_server(database, words)
+        if image_command and has_only_options(words):
+            words = [*split_command(image_command), *words]
+        return _find_in_own_image(spec, stack, words)
+    is_server = runs_server(database, words)
     if database is REDIS and (not is_server or "--sentinel" in words):
         return None
-    files = _find_common_files(spec, stack, _list_directories(database, spec, words))
+    files = _find_common_files(database, spec, stack, words)
+    if files is None:
+        return None
+    if not is_server:
+        return DatabaseFiles(mount=files.mount, database=database)
     # Redis servers can share a directory if their configurations name different files.
     may_differ = database is REDIS and any(word.endswith((".conf", "filename")) for word in words)
-    return files if files is None or (is_server and not may_differ) else DatabaseFiles(mount=files.mount)
+    return msgspec.structs.replace(files, location="") if may_differ else files
+
+
+def depends_on_image_command(spec: ServiceSpec) -> bool:
+    """Check whether only the command of its image can tell if a service runs a database server on its volumes."""
+    is_unknown = bool(spec.image and spec.volumes) and find_database(spec.image) is None
+    return is_unknown and has_only_options(_split_own_command(spec))
 
 
 def is_database_server(spec: ServiceSpec) -> bool:
@@ -63,48 +110,91 @@ def is_database_server(spec: ServiceSpec) -> bool:
     if spec.is_job or spec.standbys:
         return False
     if (database := find_database(spec.image)) is not None:
-        return _runs_server(database, _split_command(spec))
-    if not spec.volumes or _find_in_own_image(spec) is None:
+        return runs_server(database, _split_own_command(spec))
+    if not spec.volumes:
         return False
-    return any(_runs_server(database, _split_command(spec)) for database in (POSTGRES, MYSQL))
+    words = _split_own_command(spec)
+    files = _find_in_own_image(spec, "", words)
+    return files is not None and runs_server(files.database, words)
 
 
-def _split_command(spec: ServiceSpec) -> list[str]:
-    return re.findall(r"[;&|\n]|[^\s;&|='\"]+", " ".join((*(spec.entrypoint or ()), *spec.command)))
+def is_lasting_database(spec: ServiceSpec) -> bool:
+    """Check whether a service is a database server that is never meant to end. An import may also run a server for a
+    while, or be built from a database's image, and must not be repeated."""
+    if not is_database_server(spec):
+        return False
+    has_check = spec.healthcheck is not None and not spec.healthcheck.disable
+    if spec.ports or spec.expose or has_check:
+        return True
+    words = _split_own_command(spec)
+    return not depends_on_image_command(spec) and {"&", "pg_ctl", "--single", "--repair"}.isdisjoint(words)
 
 
-def _find_in_own_image(spec: ServiceSpec) -> DatabaseFiles | None:
-    """Recognise an image that was built from a database's by its mount. That is a guess, which `shared` overrules."""
-    for database in (POSTGRES, MYSQL):  # Other programs use the directories of the others, too.
-        files = _find_common_files(spec, "", _list_directories(database, spec, []))
-        if files and not files.mount.shared and re.search("postgres|mysql|mariadb|pgdata", files.mount.target):
-            return DatabaseFiles(mount=files.mount)
+def _split_own_command(spec: ServiceSpec) -> list[str]:
+    return split_command((*(spec.entrypoint or ()), *spec.command)) if spec.entrypoint or spec.command else []
+
+
+def _find_in_own_image(spec: ServiceSpec, stack: str, words: list[str]) -> DatabaseFiles | None:
+    """Recognise an image that was built from a database's by its command, or else by its mount. The mount alone is a
+    guess, which `shared` overrules."""
+    for database in _IN_OWN_IMAGES:
+        is_server = bool(words) and names_server(database, words)
+        files = _find_common_files(database, spec, stack, words if is_server else [])
+        if files is None:
+            continue
+        if is_server:
+            return files
+        if not files.mount.shared and re.search("postgres|mysql|mariadb|pgdata", files.mount.target):
+            return DatabaseFiles(mount=files.mount, database=database)
     return None
 
 
-def _runs_server(database: Database, words: list[str]) -> bool:
-    """Check whether a command only has options for the server, or starts it. `pg_dump -U postgres` does neither."""
-    if not words or words[0].startswith("-"):
-        return True
-    for before, word in pairwise(["exec", *words]):
-        if _BEFORE_PROGRAM.fullmatch(before) and posixpath.basename(word) in database.programs.split():
-            return True
-    return False
-
-
-def _list_directories(database: Database, spec: ServiceSpec, words: list[str]) -> list[str]:
-    """List where the files may be: in the directory that the spec names, or else in a usual one."""
-    settings = database.settings.split()
-    stated = [value for name, value in (*spec.env.items(), *pairwise(words)) if name in settings and value]
-    return [normalized(stated[-1])] if stated else database.directories.split()
-
-
-def _find_common_files(spec: ServiceSpec, stack: str, paths: list[str]) -> DatabaseFiles | None:
-    """Find the innermost mount with one of these directories, unless each replica has its own files there."""
+def _find_common_files(database: Database, spec: ServiceSpec, stack: str, words: list[str]) -> DatabaseFiles | None:
+    """Find the innermost mount with the files of a server, unless each replica has its own files there."""
+    stated = _find_stated_directory(database, spec, words)
+    paths = [stated] if stated else _list_usual_directories(database, spec)
     pairs = [(mount, path) for path in paths for mount in spec.volumes if contains(normalized(mount.target), path)]
     if not pairs:
         return None
     mount, path = max(pairs, key=lambda pair: len(pair[0].target))
     if mount not in written_mounts(spec) or _OF_TASK in mount.source or "{{" in path or "$" in path:
         return None
-    return DatabaseFiles(mount=mount, location=name_of(mount, stack) + path.removeprefix(normalized(mount.target)))
+    below = path.removeprefix(normalized(mount.target))
+    return DatabaseFiles(
+        mount=mount,
+        location=name_of(mount, stack) + below,
+        database=database,
+        is_server=True,
+        own_folder=_name_folder(below) if stated else "",
+    )
+
+
+def _find_stated_directory(database: Database, spec: ServiceSpec, words: list[str]) -> str:
+    """Return the directory that the spec names for the files, or nothing."""
+    for name, value in reversed(list_stated_directories(database, spec.env, words)):
+        path = normalized(value)
+        if name != "-D" or not _holds_only_settings(spec, path):
+            return path
+    return ""
+
+
+def _holds_only_settings(spec: ServiceSpec, path: str) -> bool:
+    """Check whether `postgres -D` names a folder of settings, which leaves the files in their usual place."""
+    is_in_mount = [contains(normalized(mount.target), path) for mount in written_mounts(spec)]
+    if not any(is_in_mount):
+        return "{{" not in path
+    # Settings are often mounted without `ro`. The files then need another mount.
+    return _SETTINGS_FOLDER.search(path) is not None and not all(is_in_mount)
+
+
+def _list_usual_directories(database: Database, spec: ServiceSpec) -> list[str]:
+    """List where the images of a database keep its files. A mount shows which major version is meant."""
+    directories = database.directories
+    if database is POSTGRES:
+        major = _MAJOR.search(" ".join([mount.target for mount in spec.volumes]))
+        directories = directories.replace("{major}", major[1] if major else "18")
+    return directories.split()
+
+
+def _name_folder(path: str) -> str:
+    return posixpath.basename(path.rstrip("/"))

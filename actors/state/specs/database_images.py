@@ -7,7 +7,8 @@ import msgspec
 
 class Database(msgspec.Struct, frozen=True, kw_only=True):
     """Each field is a list of words. The `images` are known to declare a volume for the first of the `directories`,
-    unlike the `other_images`. `settings` are the variables and options that name another directory."""
+    unlike the `other_images`. `settings` are the variables and options that name another directory. An image is a
+    name or a path in its registry, and {major} in a directory stands for any major version."""
 
     images: str = ""
     other_images: str = ""
@@ -20,9 +21,9 @@ POSTGRES = Database(
     images="postgres postgis pgvector pgvecto-rs timescaledb",
     other_images="postgresql timescaledb-ha pgautoupgrade",
     programs="postgres",
-    directories="/var/lib/postgresql/data /var/lib/postgresql/18/docker /bitnami/postgresql/data "
+    directories="/var/lib/postgresql/data /var/lib/postgresql/{major}/docker /bitnami/postgresql/data "
     "/home/postgres/pgdata/data",
-    settings="PGDATA -D",
+    settings="PGDATA -D data_directory --data_directory --data-directory",
 )
 MYSQL = Database(
     images="mysql mariadb",
@@ -32,8 +33,8 @@ MYSQL = Database(
     settings="--datadir",
 )
 REDIS = Database(
-    images="redis valkey",
-    other_images="redis-stack redis-stack-server keydb dragonfly",
+    images="redis",
+    other_images="valkey redis-stack redis-stack-server keydb dragonfly",
     programs="redis-server valkey-server keydb-server dragonfly run.sh",  # The script is Bitnami's.
     directories="/data /bitnami/redis/data /bitnami/valkey/data",
     settings="--dir",
@@ -53,15 +54,29 @@ _DATABASES = (
         images="clickhouse-server",
         other_images="clickhouse",
         programs="clickhouse-server",
-        directories="/var/lib/clickhouse",
+        directories="/var/lib/clickhouse /bitnami/clickhouse/data",
     ),
     Database(images="prometheus", programs="prometheus", directories="/prometheus", settings="--storage.tsdb.path"),
-    Database(other_images="elasticsearch", programs="elasticsearch", directories="/usr/share/elasticsearch/data"),
-    Database(other_images="opensearch", programs="opensearch", directories="/usr/share/opensearch/data"),
+    Database(
+        other_images="elasticsearch",
+        programs="elasticsearch eswrapper",
+        directories="/usr/share/elasticsearch/data /bitnami/elasticsearch/data",
+    ),
+    Database(
+        other_images="opensearch",
+        programs="opensearch",
+        directories="/usr/share/opensearch/data /bitnami/opensearch/data",
+    ),
     Database(other_images="influxdb", programs="influxd", directories="/var/lib/influxdb2 /var/lib/influxdb"),
     Database(other_images="couchdb", programs="couchdb", directories="/opt/couchdb/data"),
     Database(other_images="cassandra", programs="cassandra", directories="/var/lib/cassandra"),
     Database(other_images="neo4j", programs="neo4j", directories="/data"),
+    Database(
+        other_images="mssql/server mssql/rhel/server mssql-server-linux azure-sql-edge",
+        programs="sqlservr",
+        directories="/var/opt/mssql/data",
+        settings="MSSQL_DATA_DIR",
+    ),
 )
 _BY_IMAGE = {name: row for row in _DATABASES for name in (*row.images.split(), *row.other_images.split())}
 DECLARED_VOLUMES = {name: row.directories.split()[0] for row in _DATABASES for name in row.images.split()}
@@ -69,7 +84,10 @@ DECLARED_VOLUMES = {name: row.directories.split()[0] for row in _DATABASES for n
 
 def find_database(image: str) -> Database | None:
     """Recognise an image by its name."""
-    return _BY_IMAGE.get(name_image(image))
+    name = name_image(image)
+    if name == "server":  # This name says nothing without its path.
+        name = image.partition("@")[0].partition("/")[2].partition(":")[0]
+    return _BY_IMAGE.get(name)
 
 
 def name_image(image: str) -> str:

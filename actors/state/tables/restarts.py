@@ -217,10 +217,10 @@ def retried(data: bytes, now_ms: int) -> bytes:
     return _packed(rows)
 
 
-def revived(data: bytes, now_ms: int) -> bytes:
-    """The rows if the slots that were given up restart now, with all of their attempts."""
+def revived(data: bytes, now_ms: int, kind: int = GIVEN_UP) -> bytes:
+    """The rows if the slots of this kind restart now, with all of their attempts."""
     rows = rows_of(data).copy()
-    rows[rows[:, KIND] == GIVEN_UP, ATTEMPTS:] = 0, now_ms, now_ms, WAITS
+    rows[rows[:, KIND] == kind, ATTEMPTS:] = 0, now_ms, now_ms, WAITS
     return _packed(rows)
 
 

@@ -57,6 +57,7 @@ NEWER: dict[str, int] = {
         int(Rules.SUCCESS_NEEDS_EVIDENCE),
     ),
     **dict.fromkeys(("RestoreRelease.stays_stopped", "RestoreRelease.kind"), int(Rules.ROLLBACKS_KEEP_STOPS)),
+    "PutStack.must_run": int(Rules.DEPLOYMENTS_START_DATABASES),
     "PutStack.builds": int(Rules.BUILDS_ARE_EXACT),
     "Notice.cause": int(Rules.CAUSES_ARE_VALUES),
     "RecordNotes": int(Rules.NOTES_ARE_RECORDED),
@@ -515,6 +516,8 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     """The omitted services that are not removed at once."""
     builds: dict[str, str] = {}
     """By the name of an image that the client has built: the exact one, as a host would pin it."""
+    must_run: tuple[str, ...] = ()
+    """The services whose replicas start again if they have exited with code 0."""
 
 
 class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-release"):

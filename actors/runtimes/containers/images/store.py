@@ -85,6 +85,13 @@ class Images:
         mounts = anonymous_mounts(wanted, self.volumes(image))
         return tuple([mount.target for mount in mounts if mount not in wanted.spec.volumes])
 
+    def read_command(self, image: str) -> tuple[str, ...]:
+        config = self.config(image)
+        words: list[str] = []
+        for part in (config.get("Entrypoint") or (), config.get("Cmd") or ()):
+            words += [part] if isinstance(part, str) else part  # Podman reports a single word as a text.
+        return tuple(words)
+
     def pin(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = "") -> str:
         """Pull the image if necessary, and return a name with which every machine gets the same one: `name@sha256:…`.
 

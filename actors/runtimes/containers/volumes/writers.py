@@ -7,10 +7,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any
 
+from msgspec.structs import replace
+
 from ....state.specs.directories import is_directory
 from ...interface import DataMount, ReplicaKey, VolumeWriter
 from ...volume_writers import select_writers
-from ..client.api import EngineApi
+from ..client.api import EngineApi, EngineFailure
+from ..client.hanging_calls import CallHangs
 from ..helper_containers import IMAGE
 from ..labels import LABEL
 from ..later_tasks import LaterTasks
@@ -33,7 +36,20 @@ def container_writers(
         path = paths.get(source) or source
         return os.path.realpath(path) if is_directory(path) and not api.is_remote else path
 
-    return select_writers(mounts, [_as_writer(row) for row in rows if IMAGE not in row.get("Image", "")], locate)
+    writers = select_writers(mounts, [_as_writer(row) for row in rows if IMAGE not in row.get("Image", "")], locate)
+    return tuple([_inspect_writer(api, writer) if writer.key is None else writer for writer in writers])
+
+
+def _inspect_writer(api: EngineApi, writer: VolumeWriter) -> VolumeWriter:
+    """Add what the list lacks about another program's container: its variables, and the name of an image whose tag
+    has moved on. If the engine cannot tell, the list has to do."""
+    try:
+        with api.client() as client:
+            config = client.inspect_briefly(writer.name)["Config"]
+    except (CallHangs, EngineFailure):
+        return writer
+    variables = [variable.partition("=") for variable in config.get("Env") or ()]
+    return replace(writer, image=config.get("Image") or writer.image, env={name: value for name, _, value in variables})
 
 
 def _path_of(volume: Mapping[str, Any]) -> str:
@@ -53,7 +69,15 @@ def _as_writer(row: Mapping[str, Any]) -> VolumeWriter:
     # Each legacy link adds a name, such as /web/db.
     name = min(row.get("Names") or [row["Id"][:12]], key=lambda name: name.count("/")).lstrip("/")
     key = ReplicaKey(home, cluster, int(task)) if task.isdecimal() else None
-    return VolumeWriter(name=name, mounts=tuple(_writable_mounts(row)), key=key, service=service, stack=stack)
+    return VolumeWriter(
+        name=name,
+        mounts=tuple(_writable_mounts(row)),
+        key=key,
+        service=service,
+        stack=stack,
+        image=row.get("Image", ""),
+        command=tuple((row.get("Command") or "").split()),
+    )
 
 
 def _writable_mounts(row: Mapping[str, Any]) -> Iterator[DataMount]:
