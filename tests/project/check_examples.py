@@ -11,7 +11,13 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 ROOT = Path(__file__).parents[2]
-GUIDES = ("docs/state-machines.md", "docs/state-machine-api.md", "docs/embedding.md", "docs/python-api.md")
+GUIDES = (
+    "docs/state-machines.md",
+    "docs/state-machine-api.md",
+    "docs/embedding.md",
+    "docs/actors.md",
+    "docs/python-api.md",
+)
 MISTAKES = Path(__file__).with_name("planted_mistakes.py")
 # FastAPI need not be installed. If Raftyard were missing, no planted mistake would be found.
 CHECKERS = {
