@@ -24,11 +24,11 @@ class Targets(ABC):
 
     @abstractmethod
     def names(self) -> list[str]:
-        """All nodes."""
+        """List all nodes."""
 
     @abstractmethod
     def leader(self) -> str:
-        """The leader. Raises an error if there is none."""
+        """Return the leader. Raises an error if there is none."""
 
     @abstractmethod
     def _known_leader(self) -> str | None: ...

@@ -60,19 +60,16 @@ class RunReplicas(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
-    """From the engine to an agent: (task, state) of all replicas of its node, whether or not they should run. Others
-    do not exist.
-
-    ended: why assigned replicas have ended. pins: (service, version, image) of versions whose image was not known.
-    with_volumes: (service, version) of each of the versions whose image declares volumes, with their paths, as far as
-    this is known.
-    """
+    """From the engine to an agent: the state of its node's replicas."""
 
     kind: Kind
     version: int
     states: tuple[tuple[int, int], ...]
+    """The task and the state of every replica of the node, whether or not it should run. No other replicas exist."""
     ended: tuple[Ended, ...] = ()
+    """Why assigned replicas have ended."""
     pins: tuple[tuple[str, int, str], ...] = ()
+    """The service, the version and the image of each version whose image was not known."""
     newest: tuple[ImageAnswer, ...] = ()
     notices: tuple[Notice, ...] = ()
     """About assigned replicas that have not ended."""
@@ -85,6 +82,7 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     """Why the node's own engine does not respond, after so long that its replicas should be replaced."""
     outage: EngineOutage | None = None
     with_volumes: tuple[tuple[tuple[str, int], tuple[str, ...]], ...] = ()
+    """The service and the version of each image that is known to declare volumes, with their paths."""
     volumes: tuple[str, ...] | None = None
     """The names of all named volumes. None if they are not known yet."""
     jobs: tuple[VolumeJobStatus, ...] = ()

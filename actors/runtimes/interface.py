@@ -418,13 +418,15 @@ class EngineConflict(Exception):
 
 
 class NamedVolume(msgspec.Struct, frozen=True, kw_only=True):
-    """A named volume of an engine. created_s: when it was created, since 1970. size_mib: None if it was not measured.
-    users: the containers that have it, or their services."""
+    """A named volume of an engine."""
 
     name: str
     created_s: float | None = None
+    """When it was created, in seconds since 1970."""
     size_mib: int | None = None
+    """None if it was not measured."""
     users: tuple[str, ...] = ()
+    """The containers that mount it, or their services."""
 
 
 class DataMount(msgspec.Struct, frozen=True):
@@ -464,50 +466,56 @@ class Pauses(msgspec.Struct):
 
 
 class BackupControl(msgspec.Struct, kw_only=True, eq=False):
-    """Shared by an Engine, which sets `is_cancelled`, and the worker with its BackupTask, which sets the rest.
-
-    stuck: what is taking too long. is_replacing: a restore has begun to replace files. new_key: it has created this.
-    empty: which of the task's `anonymous` volumes have no files. cleanup_problem: why `keep` could not be applied.
-    """
+    """Shared by an Engine, which sets `is_cancelled`, and the worker with its BackupTask, which sets the rest."""
 
     is_cancelled: bool = False
     stuck: str = ""
+    """What is taking too long."""
     is_replacing: bool = False
+    """Whether a restore has begun to replace files."""
     pauses: Pauses = msgspec.field(default_factory=Pauses)
     new_key: SshKey | None = None
+    """The SSH key that the job has created, if any."""
     empty: tuple[AnonymousPath, ...] = ()
+    """Which of the task's `anonymous` volumes have no files."""
     cleanup_problem: str = ""
+    """Why `keep` could not be applied."""
     is_unsaved: bool = False
     """One of the task's `redis` servers has not saved."""
 
 
 class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
-    """What to do with the backups of a volume (`state/tables/volume_backups.py`). `prepare` only runs `before`.
-
-    volume: its name on the engine. name: its name in the cluster, by which its backups are found. node: where the data
-    is. service: in one of its replicas, `settings.before` runs. snapshot: which one is restored or checked. is_first:
-    the repository may be created. ssh_key: for SFTP. creates_key: the cluster has none yet. is_read_only: nothing may
-    be written to the repository. `store` backs up `text` instead of a volume, as a part of this `history`. anonymous:
-    the anonymous volumes of the services of `cluster` that use this volume. accepts_loss: a restore does not back up
-    the present data.
-    """
+    """What to do with the backups of a volume (`state/tables/volume_backups.py`)."""
 
     kind: BackupJobKind | Literal["prepare", "store"]
+    """`prepare` only runs `settings.before`, and `store` backs up `text` instead of a volume."""
     volume: str
+    """The volume's name on the engine."""
     name: str
+    """The volume's name in the cluster, by which its backups are found."""
     node: str
+    """The node that has the data."""
     settings: VolumeBackup
     service: str = ""
+    """The service in one of whose replicas `settings.before` runs."""
     snapshot: str = ""
+    """The backup that is restored or checked."""
     is_first: bool = False
+    """Whether the repository may be created."""
     ssh_key: SshKey | None = None
+    """The key for SFTP."""
     creates_key: bool = False
+    """Whether the cluster has no SSH key yet."""
     is_read_only: bool = False
+    """Whether nothing may be written to the repository."""
     text: str = ""
     history: str = ""
+    """The history of which the backup of `text` becomes a part."""
     cluster: str = ""
     anonymous: tuple[AnonymousPath, ...] = ()
+    """The anonymous volumes of the services of `cluster` that use this volume."""
     accepts_loss: bool = False
+    """Whether a restore may skip the backup of the present data."""
     release: int = 0
     kept_snapshots: tuple[str, ...] = ()
     redis: tuple[RedisServer, ...] = ()

@@ -24,30 +24,32 @@ _NUMBER = re.compile(r"\d+")
 
 
 class Policy(msgspec.Struct, frozen=True, kw_only=True):
-    """mounts: directories that may be mounted, including subdirectories, and the engine's socket if it is named itself
-    (ALLOW_MOUNTS). engine_socket: the same for the socket alone (ALLOW_ENGINE_SOCKET). privileged: allows privileged
-    containers, devices and powerful capabilities, and all mounts, because such containers can read every file anyway
-    (ALLOW_PRIVILEGED)."""
+    """What the server's settings allow the containers of all stacks."""
 
     mounts: tuple[str, ...] = ()
+    """ALLOW_MOUNTS: the directories that may be mounted, including their subdirectories. The engine's socket is only
+    allowed if it is named itself."""
     privileged: bool = False
+    """ALLOW_PRIVILEGED: allows privileged containers, devices and powerful capabilities. It also allows all mounts,
+    because such containers can read every file anyway."""
     engine_socket: bool = False
+    """ALLOW_ENGINE_SOCKET: allows the engine's socket to be mounted."""
 
 
 class Permission(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One thing that a stack may use. `cluster` is as in the keys of replicas.
-
-    name: the source of a mount, or a privilege such as `cap_add=SYS_ADMIN`. path: where the source led when it was
-    granted. written: the relative path by which the Compose file names it.
-    """
+    """One thing that a stack may use."""
 
     cluster: str
+    """The cluster, as the keys of replicas name it."""
     stack: str
     kind: Literal["mount", "privilege"]
     name: str
+    """The source of a mount, or a privilege such as `cap_add=SYS_ADMIN`."""
     path: str = ""
+    """Where the source led when the permission was granted."""
     read_only: bool = False
     written: str = ""
+    """The relative path by which the Compose file names the source."""
 
     def granted_path(self, source: str) -> str:
         """Return where a mount's source has to lead. Empty if this permission is for something else."""

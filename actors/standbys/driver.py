@@ -39,35 +39,36 @@ class MemberOrder(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
-    """What a driver reports. group: the ID of the group that the member belongs to, or empty. streams: a standby hears
-    from its primary. copies: it is making a full copy. lags: of a primary, (member, bytes) of the standbys that can
-    confirm commits.
-
-    trouble: `foreign` if its volume has the data of another database, `copy` if copies keep failing, `limits` if it
-    runs with higher limits than it was given.
-
-    in_touch: a standby that does not stream reaches its primary, and makes progress. stalled: a primary cannot commit
-    to its own disk. cramped: a second copy of its data would not fit. strays: it has a tablespace outside its volume.
-    error: PostgreSQL's last one, unless it serves or streams.
-
-    starved: a standby has long received no WAL, not even the primary's heartbeat. space: `low` or `none` if its disk is
-    nearly or completely full. upgrade: its step in a major upgrade.
-    """
+    """What the driver of a member reports."""
 
     group: str
+    """The ID of the group that the member belongs to, or empty."""
     said: MemberState
     streams: bool = False
+    """Whether a standby hears from its primary."""
     copies: bool = False
+    """Whether a standby is making a full copy."""
     lags: tuple[tuple[int, int], ...] = ()
+    """From a primary: each standby that can confirm commits, and how many bytes it is behind."""
     trouble: str = ""
+    """`foreign` if its volume has the data of another database, `copy` if copies keep failing, and `limits` if it runs
+    with higher limits than it was given."""
     in_touch: bool = False
+    """Whether a standby that does not stream reaches its primary, and makes progress."""
     stalled: bool = False
+    """Whether a primary cannot commit to its own disk."""
     cramped: bool = False
+    """Whether a second copy of its data would not fit."""
     strays: bool = False
+    """Whether it has a tablespace outside its volume."""
     error: str = ""
+    """PostgreSQL's last error, unless the member serves or streams."""
     starved: bool = False
+    """Whether a standby has received no WAL for a long time, not even the primary's heartbeat."""
     space: str = ""
+    """`low` or `none` if its disk is nearly or completely full."""
     upgrade: str = ""
+    """Its step in a major upgrade."""
 
     @property
     def commits(self) -> bool:

@@ -27,40 +27,44 @@ STARTS_MS = 60_000
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True):
-    """A member of a database. node: None while it has no host. why: what keeps one that is unreachable or waiting from
-    running. trouble, error, cramped, strays: as its driver reports them. is_empty: it is known to have no data of this
-    database."""
+    """A member of a database. `DriverReport` explains `trouble`, `error`, `cramped` and `strays`."""
 
     slot: int
     activity: Activity
     node: str | None = None
+    """None while it has no host."""
     task: int | None = None
     is_primary: bool = False
     lag_bytes: int | None = None
     why: Cause | None = None
+    """What keeps it from running, if it is unreachable or waiting."""
     trouble: str = ""
     error: str = ""
     cramped: bool = False
     strays: bool = False
     is_empty: bool = False
+    """Whether it is known to have no data of this database."""
 
 
 class Condition(msgspec.Struct, frozen=True, kw_only=True):
-    """The condition of a database. is_served: clients can commit. is_complete: they still could after the failure of
-    any host. founder: the only member that can be elected yet. is_alone: it needs no standby to commit, while they copy
-    it for the first time. is_starting: it is too early to miss a primary. data_mount: where its data is, if not in its
-    volume."""
+    """The condition of a database with standbys."""
 
     service: str
     volume: str
     members: tuple[Member, ...]
     is_served: bool = False
+    """Whether clients can commit."""
     is_complete: bool = False
+    """Whether they still could after the failure of any host."""
     founder: int | None = None
+    """The only member that can be elected so far."""
     is_alone: bool = False
+    """Whether the primary needs no standby to commit, because they are copying it for the first time."""
     is_starting: bool = False
+    """Whether it is too early to expect a primary."""
     has_backups: bool = False
     data_mount: str = ""
+    """Where its data is, if that is not its volume."""
 
     @property
     def primary(self) -> Member | None:

@@ -36,17 +36,19 @@ HAND_OVER_AGAIN_MS = 30_000
 
 
 class MemberStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """What an engine knows about the member with this task. `report` is None if its container does not run, or has not
-    said anything yet. silent_ms: the time since its driver last said anything. address: its container's address.
-    data_mount: the mount with its data, if that is not its named volume."""
+    """What an engine knows about the member with this task."""
 
     service: str
     task: int
     is_running: bool = False
     report: DriverReport | None = None
+    """None if its container does not run, or its driver has not reported yet."""
     silent_ms: int = 0
+    """The time since its driver last reported."""
     address: str = ""
+    """The address of its container."""
     data_mount: str = ""
+    """The mount with its data, if that is not its named volume."""
 
 
 class _Heard(NamedTuple):

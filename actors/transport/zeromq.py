@@ -484,7 +484,7 @@ class ZeroMQ:
         turned_away = self._turned_away
         self._turned_away = {}
         for peer in [peer for peer in turned_away if peer in self._links]:
-            (socket, lock) = self._links[peer]
+            socket, lock = self._links[peer]
             address = self._peers[peer].address
             with lock:
                 try:

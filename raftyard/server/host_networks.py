@@ -193,7 +193,7 @@ class HostNetworks:
         return NetworkPlace(range=agreed.range, network=number, me=share.number, others=others)
 
     def _address(self) -> str:
-        """The IP address of the engine's machine, if that is another one."""
+        """Return the IP address of the engine's machine, or an empty string if that is this machine."""
         return self._apis[self._machine].publishes_at if self._machine else ""
 
     def _release_former_engines(self) -> None:

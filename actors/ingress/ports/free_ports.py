@@ -20,7 +20,7 @@ connections."""
 
 
 def preferred_number(name: str) -> int:
-    """The number that all hosts try first for the port with this name."""
+    """Return the number that all hosts try first for the port with this name."""
     return _FIRST + zlib.crc32(name.encode()) % _COUNT
 
 

@@ -95,7 +95,7 @@ def gate_port(peer_port: int) -> int:
 
 
 def port_key(port: PublishedPort | PortStatus | OfferedPort) -> PortKey:
-    """What identifies a published port, whichever host reports it."""
+    """Return the key that identifies a published port, whichever host reports it."""
     return port.cluster, port.service, port.port
 
 

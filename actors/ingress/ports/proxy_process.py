@@ -520,7 +520,7 @@ def _name(port: PublishedPort | PortStatus) -> str:
 
 
 def _full_name(port: PublishedPort | PortStatus) -> str:
-    """The name of a port in the proxy, which is equal on all hosts and contains no spaces."""
+    """Return the name of a port in the proxy, which is equal on all hosts and contains no spaces."""
     return f"{port.port.published}:{_name(port)}"
 
 

@@ -489,7 +489,7 @@ def _joined(said: list[ServePorts]) -> tuple[PublishedPort, ...]:
 
 
 def _nobody_serves(ports: tuple[PublishedPort, ...], reason: str) -> ProxyState:
-    """What services report about their ports while there is no proxy."""
+    """Return the state that services report about their ports while there is no proxy."""
     return ProxyState(
         ports=tuple(
             PortStatus(cluster=port.cluster, service=port.service, port=port.port, problem=reason) for port in ports

@@ -272,7 +272,7 @@ class _Dial:
         self.socket = self.forwarding = None
 
     def _wait(self) -> None:
-        """Wait a moment, and then start again with the first replica, because all have been tried."""
+        """After all replicas have been tried, wait for another round, or give up if the time is over."""
         self.tried = ()
         current = self.dialer.replicas.current
         if isinstance(self.client, Forwarded):
@@ -301,8 +301,8 @@ def _introduction(client: Stream) -> bytes:
     assert isinstance(client, socket.socket)
     family = "TCP6" if client.family == socket.AF_INET6 else "TCP4"
     try:
-        (source, source_port) = client.getpeername()[:2]
-        (target, port) = client.getsockname()[:2]
+        source, source_port = client.getpeername()[:2]
+        target, port = client.getsockname()[:2]
     except OSError:
         return b"PROXY UNKNOWN\r\n"
     return f"PROXY {family} {source} {target} {source_port} {port}\r\n".encode()

@@ -108,7 +108,7 @@ class SnapshotSender:
 
     def _offer_newest(self, host: str) -> None:
         context = self._context
-        (*bases, newest) = self._snapshots
+        *bases, newest = self._snapshots
         self._session = max(self._session + 1, context.wall_ns())
         offer = OfferSnapshot(
             reply_to=context.name,

@@ -253,11 +253,9 @@ def _is_of_same_stack(writer: VolumeWriter, wanted: DesiredReplica) -> bool:
     """Check whether a writer is in the replica's stack. Services without a stack count as one stack, because each of
     them names its volumes exactly."""
     key = writer.key
-    return key is not None and (key.home, key.cluster, writer.stack) == (
-        wanted.key.home,
-        wanted.key.cluster,
-        wanted.stack,
-    )
+    if key is None:
+        return False
+    return (key.home, key.cluster, writer.stack) == (wanted.key.home, wanted.key.cluster, wanted.stack)
 
 
 def _offers_to_share(other: DesiredReplica, mount: DataMount) -> bool:

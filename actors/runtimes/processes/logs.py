@@ -104,7 +104,7 @@ class ProcessLog:
         """Return the marks, including the one that could not be written."""
         marks = (self._marks() if self._times.exists() else []) or [(0, 0)]
         now = os.stat(self._log)
-        (size, time_ns) = marks[-1]
+        size, time_ns = marks[-1]
         return [*marks, (now.st_size, max(now.st_mtime_ns, time_ns + 1))] if now.st_size > size else marks
 
     def _marks(self) -> list[tuple[int, int]]:

@@ -34,5 +34,5 @@ class DatabaseNetwork:
         return f"fd00::{self.new_number():x}"
 
     def broken(self) -> list[str]:
-        """The violations in all databases."""
+        """List the violations in all databases."""
         return [f"{volume}: {violation}" for volume, ledger in self.ledgers.items() for violation in ledger.broken]

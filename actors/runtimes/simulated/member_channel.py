@@ -33,7 +33,7 @@ class MemberChannel:
 
     def report(self, now_ns: int) -> None:
         text = self._member.report()
-        (before, at_ns) = self._reported
+        before, at_ns = self._reported
         is_due = text != before or now_ns - at_ns >= REPEAT_NS
         if is_due and self._buffers.exit_code is None and self._buffers.has_room:
             self._reported = text, now_ns

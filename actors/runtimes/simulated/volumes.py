@@ -14,16 +14,15 @@ DECLARED_PATH = "/declared"
 
 
 class SimulatedVolume(msgspec.Struct, kw_only=True):
-    """The data of a volume. Replicas write to it all the time while they run.
-
-    written_ns: until when each replica has written, in the order in which they began. history: the history of its
-    backups, once it has any. paused_until_ns: a backup has paused its replicas, which only members of databases notice.
-    """
+    """The data of a volume. Replicas write to it all the time while they run."""
 
     written_ns: dict[ReplicaKey, int] = {}
+    """Until when each replica has written, in the order in which they began."""
     database: DatabaseData = DatabaseData()
     history: str = ""
+    """The history of its backups, once it has any."""
     paused_until_ns: int = 0
+    """Until when a backup has paused its replicas. Only members of databases notice that."""
 
     def contains(self, other: SimulatedVolume) -> bool:
         """Check that this copy has everything that was written to the other one."""
