@@ -47,7 +47,7 @@ def with_setting(text: str, name: str, value: str) -> str:
     line = line_of(name, value)
     if all(binding.key != name for binding in parse_stream(io.StringIO(text))):
         return f"{text.rstrip()}\n\n{line}"
-    return with_lines(text, lambda one: line if one.key == name else None)
+    return with_lines(text, lambda binding: line if binding.key == name else None)
 
 
 def with_lines(text: str, replacement: Callable[[Binding], str | None]) -> str:

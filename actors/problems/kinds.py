@@ -1080,10 +1080,10 @@ def by_severity(problems: list[ProblemView]) -> list[ProblemView]:
     the rest. Otherwise in the order of `KINDS`, which has causes before their effects."""
     order = {kind: place for place, kind in enumerate(KINDS)}
 
-    def rank(one: ProblemView) -> tuple[int, ...]:
-        severity, place = SEVERITIES.index(one["severity"]), order.get(one["kind"], len(order))
-        is_cause = one["kind"] in KINDS and KINDS[one["kind"]].is_cause
-        return not is_cause, one.get("stops") != "clients", severity, "stops" not in one, place
+    def rank(view: ProblemView) -> tuple[int, ...]:
+        severity, place = SEVERITIES.index(view["severity"]), order.get(view["kind"], len(order))
+        is_cause = view["kind"] in KINDS and KINDS[view["kind"]].is_cause
+        return not is_cause, view.get("stops") != "clients", severity, "stops" not in view, place
 
     return sorted(problems, key=rank)
 

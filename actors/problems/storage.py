@@ -43,9 +43,9 @@ def without_repeated_disks(problems: Sequence[ProblemView]) -> list[ProblemView]
     """Omit what the probe says about a full disk if an engine of that host also says what has filled it."""
     full = [view["about"] for view in problems if view["kind"] == "disk-full"]
 
-    def is_repeated(one: ProblemView) -> bool:
-        is_full = one["kind"] == "disk-failing" and one.get("is_full", says_disk_is_full(one["sentence"]))
-        return is_full and any(about.endswith(one.get("about", "")) for about in full)
+    def is_repeated(view: ProblemView) -> bool:
+        is_full = view["kind"] == "disk-failing" and view.get("is_full", says_disk_is_full(view["sentence"]))
+        return is_full and any(about.endswith(view.get("about", "")) for about in full)
 
     return [view for view in problems if not is_repeated(view)]
 

@@ -195,7 +195,7 @@ class _Preemption:
         chosen: list[_Choice] = []
         while len(chosen) < replicas:
             choice = min(
-                (choice for choice in best.values() if choice is not None), key=lambda one: one.rank, default=None
+                (choice for choice in best.values() if choice is not None), key=lambda choice: choice.rank, default=None
             )
             if choice is None:
                 break

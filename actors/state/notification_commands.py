@@ -44,7 +44,7 @@ def add_receiver(tables: ClusterTables, change: Change, command: c.AddReceiver) 
     if len(known) >= MOST_RECEIVERS:
         raise Refused("exists", f"there are {MOST_RECEIVERS} receivers, which is the maximum; remove some of them")
     new = Receiver(name=command.name, url=command.url, is_heartbeat=command.is_heartbeat)
-    receivers = sorted([*known, new], key=lambda one: one.name)
+    receivers = sorted([*known, new], key=lambda receiver: receiver.name)
     tables.notifying = replace(tables.notifying, receivers=tuple(receivers))
     change.emit("receiver-added", receiver=command.name)
     return Outcome()

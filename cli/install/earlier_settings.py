@@ -17,7 +17,7 @@ def with_values_kept(text: str) -> tuple[str, list[str]]:
     """The text with the values that systemd has read, and what users should know about it."""
     before = _read_by_systemd(text)
     # Such as comments that begin with a semicolon, and continued lines.
-    text = with_lines(text, lambda one: _as_comment(one.original.string) if is_wrong(one) else None)
+    text = with_lines(text, lambda binding: _as_comment(binding.original.string) if is_wrong(binding) else None)
     now = variables_in(text)
     notes = [f"{name} was ignored so far, and takes effect now" for name in now if name not in before]
     for name, value in before.items():

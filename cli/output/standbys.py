@@ -15,7 +15,7 @@ UPGRADE_PHASES = {
 
 def standbys_of(standbys: Answer) -> Iterator[str]:
     """A line for each member, the primary first, and one about the next failure."""
-    for member in sorted(standbys["members"], key=lambda one: one["role"] != "primary"):
+    for member in sorted(standbys["members"], key=lambda listed: listed["role"] != "primary"):
         where = "without a host" if member["node"] is None else f"on {member['node']}"
         lag = "" if member["lag_bytes"] is None else f", {_size(member['lag_bytes'])} behind"
         yield f"{member['role']} {where} (replica {member['slot']}): {member['state']}{lag}"

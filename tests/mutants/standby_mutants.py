@@ -27,7 +27,7 @@ STANDBYS: dict[str, Mutant] = {
         failovers.test_restarts_of_raftyard_cause_no_failover,
     ),
     "restores a backup although a standby has newer data": (
-        "_is_lost", "has_member_with_data(volumes, one.volume)", "False",
+        "_is_lost", "has_member_with_data(volumes, backup.volume)", "False",
         backups.test_no_backup_is_restored_automatically_while_a_member_has_newer_data,
     ),
 }  # fmt: skip

@@ -89,8 +89,8 @@ def _collect_settings(state: ClusterState) -> dict[str, BackedUp]:
     return former | {backup.volume: backup for backup in state.volumes.backed_up()}
 
 
-def _find_cleanup_problem(one: BackedUp, record: BackupRecord) -> str:
-    return "" if one.settings.keep == Keep() else record.cleanup_problem
+def _find_cleanup_problem(backup: BackedUp, record: BackupRecord) -> str:
+    return "" if backup.settings.keep == Keep() else record.cleanup_problem
 
 
 def add_backup_summaries(
@@ -154,11 +154,11 @@ def _snapshots(record: BackupRecord, zone: str, wall_ms: int | None) -> list[Vol
     return views
 
 
-def _next(one: BackedUp, record: BackupRecord) -> str | None:
-    if not one.settings.schedule or not record.handled_ms:
+def _next(backup: BackedUp, record: BackupRecord) -> str | None:
+    if not backup.settings.schedule or not record.handled_ms:
         return None
-    due_ms = due_after(one.settings, record.handled_ms)
-    return None if due_ms is None else shown(due_ms, one.settings.time_zone)
+    due_ms = due_after(backup.settings, record.handled_ms)
+    return None if due_ms is None else shown(due_ms, backup.settings.time_zone)
 
 
 def list_first_backups(state: ClusterState, wall_ms: int) -> dict[str, float]:
@@ -223,7 +223,7 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
             yield problem("backup-broken", service=backup.service, volume=backup.volume, reason=reason)
 
 
-def _is_overdue(one: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
+def _is_overdue(backup: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
     """Whether a scheduled backup is overdue. The time during which the data was lost does not count."""
     last_ms = record.newest.time_ms if record.newest else record.handled_ms
-    return has_missed_two(one.settings, max(last_ms, record.restored_ms), wall_ms)
+    return has_missed_two(backup.settings, max(last_ms, record.restored_ms), wall_ms)

@@ -185,35 +185,35 @@ class VolumeBackups(Controller):
                 commands.append(StartBackupJob(volume=backup.volume, kind=due[0], node=node, handled_ms=due[1]))
         return commands
 
-    def _is_lost(self, one: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
+    def _is_lost(self, backup: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
         """Whether the service should continue with the newest backup, because its data has been missing or out of
         reach for so long."""
         table, volumes = self.leader.state.node_table(), self.leader.state.volume_table()
         now_ns = self.leader.context.now_ns()
-        after_s, engines = one.settings.restore_after_s, volumes.engines_with(one.volume)
+        after_s, engines = backup.settings.restore_after_s, volumes.engines_with(backup.volume)
         # A broken host still answers, so its data is not lost.
         is_there = table.using(*engines) & (table.ready | table.with_health("broken"))
         is_away = bool(engines) and not table.count(is_there)
         is_lost = is_away or (record.is_missing and record.job is None)
-        pool = volumes.pool_with(one.volume)
+        pool = volumes.pool_with(backup.volume)
         has_copy = pool is not None and any(to.has_copy and table.is_reachable(to.engine) for to in pool.targets)
-        if after_s is None or not is_lost or has_copy or has_member_with_data(volumes, one.volume):
-            self._lost_ns.pop(one.volume, None)
+        if after_s is None or not is_lost or has_copy or has_member_with_data(volumes, backup.volume):
+            self._lost_ns.pop(backup.volume, None)
             return False
-        since_ns = self._lost_ns.setdefault(one.volume, now_ns)
+        since_ns = self._lost_ns.setdefault(backup.volume, now_ns)
         return now_ns - since_ns >= after_s * NS_PER_S and _can_restore(record, wall_ms)
 
-    def _due_job(self, one: BackedUp, record: BackupRecord | None, wall_ms: int) -> tuple[BackupJobKind, int] | None:
+    def _due_job(self, backup: BackedUp, record: BackupRecord | None, wall_ms: int) -> tuple[BackupJobKind, int] | None:
         """Decide what to do with a volume now, and up to which time this handles its schedule."""
         if record is None:
             return "list", wall_ms
         # An older version may have taken a refusal for the answer that there are no backups.
         stores_access = self.leader.state.rules >= Rules.NEW_VOLUMES_AWAIT_DECISIONS
         is_doubtful = stores_access and not (record.access or record.snapshots)
-        if is_doubtful or not record.was_read_with(one.settings):
+        if is_doubtful or not record.was_read_with(backup.settings):
             return "list", 0
         waited_ms, volumes = wall_ms - record.ended_ms, self.leader.state.volume_table()
-        if one.volume in volumes.without_data or record.must_list:
+        if backup.volume in volumes.without_data or record.must_list:
             again_ms = 0
             if record.is_listed:
                 again_ms = LIST_AGAIN_MS
@@ -227,9 +227,9 @@ class VolumeBackups(Controller):
         if record.handled_ms > wall_ms + MAX_AHEAD_MS:
             return "backup", wall_ms
         has_waited = waited_ms >= AGAIN_MS
-        scheduled_ms = self._next_scheduled_ms(one, record.handled_ms)
+        scheduled_ms = self._next_scheduled_ms(backup, record.handled_ms)
         if scheduled_ms is not None and scheduled_ms <= wall_ms:
-            return "backup", due_before(one.settings, wall_ms) or wall_ms
+            return "backup", due_before(backup.settings, wall_ms) or wall_ms
         if record.problem and has_waited:
             return "backup", 0
         checked_ms = CHECK_AGAIN_MS if record.check_problem else CHECK_MS
@@ -237,9 +237,9 @@ class VolumeBackups(Controller):
             return "check", 0
         return None
 
-    def _next_scheduled_ms(self, one: BackedUp, after_ms: int) -> int | None:
+    def _next_scheduled_ms(self, backup: BackedUp, after_ms: int) -> int | None:
         """Find the first scheduled time after this one."""
-        settings = one.settings
+        settings = backup.settings
         key = settings.schedule, settings.time_zone, after_ms
         if settings.schedule and key not in self._next:
             self._next = {known: due for known, due in self._next.items() if known[:2] != key[:2]}
@@ -247,7 +247,7 @@ class VolumeBackups(Controller):
                 self._next[key] = due_after(settings, after_ms)
             except WrongSchedule as error:  # This machine does not know the time zone.
                 self._next[key] = None
-                self.leader.context.log.warning("cannot tell when %s is backed up: %s", one.volume, error)
+                self.leader.context.log.warning("cannot tell when %s is backed up: %s", backup.volume, error)
         return self._next.get(key)
 
     def _node_for(self, kind: BackupJobKind, volume: str) -> str:
@@ -295,34 +295,34 @@ def _is_expected(state: ClusterState, record: BackupRecord, engine: str) -> bool
     return record.seen_on == engine or (is_placed and is_directory(record.volume))
 
 
-def _runtime_of(state: ClusterState, one: BackedUp) -> str:
-    service = state.service(one.service)
+def _runtime_of(state: ClusterState, backup: BackedUp) -> str:
+    service = state.service(backup.service)
     return "" if service is None else wanted_runtime(service.spec)
 
 
-def _job(state: ClusterState, record: BackupRecord, job: BackupJob, one: BackedUp) -> VolumeJob:
-    key = state.volumes.backup_key() if one.settings.is_sftp else None
+def _job(state: ClusterState, record: BackupRecord, job: BackupJob, backup: BackedUp) -> VolumeJob:
+    key = state.volumes.backup_key() if backup.settings.is_sftp else None
     return VolumeJob(
         id=job.id,
         kind="prepare" if job.step == "before" else job.kind,
-        volume=one.volume,
-        backup=replace(one.settings, before=()) if job.step == "copy" else one.settings,
-        service=one.service,
+        volume=backup.volume,
+        backup=replace(backup.settings, before=()) if job.step == "copy" else backup.settings,
+        service=backup.service,
         node=state.node_table().with_engine(job.engine)[0].name,  # All nodes with this engine get the same job.
-        snapshot=job.snapshot or choose_backup(record, one.settings, record.ended_ms).id,
+        snapshot=job.snapshot or choose_backup(record, backup.settings, record.ended_ms).id,
         is_first=not record.snapshots,
-        runtime=_runtime_of(state, one),
+        runtime=_runtime_of(state, backup),
         needs_volume=record.seen_on == job.engine and not record.is_missing,
         is_cancelled=job.is_cancelled,
         is_read_only=state.is_trial(),
         ssh_key=key,
-        creates_key=key is None and one.settings.is_sftp and state.rules >= NEWER["SshKey"],
-        anonymous=state.volumes.anonymous_paths(one.volume),
+        creates_key=key is None and backup.settings.is_sftp and state.rules >= NEWER["SshKey"],
+        anonymous=state.volumes.anonymous_paths(backup.volume),
         accepts_loss=job.accepts_loss,
         release=job.release,
-        kept_snapshots=state.list_kept_snapshots(one.volume),
-        redis=state.volumes.redis_servers(one) if job.kind == "backup" else (),
-        project_name=state.volumes.project_name(one),
+        kept_snapshots=state.list_kept_snapshots(backup.volume),
+        redis=state.volumes.redis_servers(backup) if job.kind == "backup" else (),
+        project_name=state.volumes.project_name(backup),
     )
 
 

@@ -62,10 +62,10 @@ def _find_obstacle(state: ClusterState, backup: ReleaseBackup, *, is_wanted: boo
     return "" if is_wanted else "a later change has made it unnecessary"
 
 
-def _can_start(state: ClusterState, one: BackedUp, *, is_patient: bool) -> bool:
+def _can_start(state: ClusterState, backup: BackedUp, *, is_patient: bool) -> bool:
     """Whether a release's backup can start. An earlier backup has to end first, because it lacks the latest writes. And
     a replica that is starting could neither run `before` nor be paused."""
-    record, service = state.volumes.backups().get(one.volume), state.service_table().known(one.service)
+    record, service = state.volumes.backups().get(backup.volume), state.service_table().known(backup.service)
     if record is not None and record.job is not None and record.job.kind == "backup":
         return False
     is_starting = state.running_count(service.name) < service.replicas - service.held and not service.awaits_backup

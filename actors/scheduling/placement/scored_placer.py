@@ -169,10 +169,10 @@ class Placer:
         """
         most = [max(1, int(amount)) for amount in self.fleet.capacity.max(axis=0, initial=1)]
 
-        def size(one: Reservation) -> tuple[float, float]:
-            parts = (amount / all_of_it for amount, all_of_it in zip(one.amounts, most, strict=True))
+        def size(reservation: Reservation) -> tuple[float, float]:
+            parts = (amount / all_of_it for amount, all_of_it in zip(reservation.amounts, most, strict=True))
             largest = max(parts, default=0.0)
-            return (-one.milli, largest if one.gpus else -largest)
+            return (-reservation.milli, largest if reservation.gpus else -largest)
 
         return sorted(range(len(wanted)), key=lambda index: size(wanted[index]))
 

@@ -138,8 +138,8 @@ def _as_stored(spec: ServiceSpec, before: ServiceSpec | None, rules: int) -> Ser
     return in_notation_of(in_order_of(spec, before), before)
 
 
-def _runs_the_same(one: ServiceSpec, other: ServiceSpec) -> bool:
-    return is_same_template(one, replace(other, force_update=one.force_update))
+def _runs_the_same(first: ServiceSpec, other: ServiceSpec) -> bool:
+    return is_same_template(first, replace(other, force_update=first.force_update))
 
 
 def _parts(specs: Specs) -> dict[tuple[str, AdminPart], tuple[str, AdminPart]]:

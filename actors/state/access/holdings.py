@@ -55,14 +55,14 @@ class Taken:
         self._all = {(holding.kind, holding.name): holding for holding in holdings}
         self._patterns = [holding for holding in self._all.values() if _is_pattern(holding)]
 
-    def __contains__(self, one: Holding) -> bool:
-        if (one.kind, one.name) in self._all or any(_covers(pattern, one) for pattern in self._patterns):
+    def __contains__(self, holding: Holding) -> bool:
+        if (holding.kind, holding.name) in self._all or any(_covers(pattern, holding) for pattern in self._patterns):
             return True
-        return _is_pattern(one) and any(_covers(one, other) for other in self._all.values())
+        return _is_pattern(holding) and any(_covers(holding, other) for other in self._all.values())
 
 
-def _is_pattern(one: Holding) -> bool:
-    return one.name.startswith("*.") or SLOT in one.name
+def _is_pattern(holding: Holding) -> bool:
+    return holding.name.startswith("*.") or SLOT in holding.name
 
 
 def _covers(pattern: Holding, other: Holding) -> bool:

@@ -18,7 +18,7 @@ def store(tables: ClusterTables, change: Change, command: c.StoreLogin) -> Outco
     others = [login for login in tables.logins if login.registry != new.registry]
     if len(others) >= MOST_LOGINS:
         raise Refused("exists", f"there are logins for {MOST_LOGINS} registries, which is the maximum; remove some")
-    tables.logins = tuple(sorted([*others, new], key=lambda one: one.registry))
+    tables.logins = tuple(sorted([*others, new], key=lambda login: login.registry))
     change.emit("registry-login", registry=new.registry, username=new.username)
     return Outcome()
 

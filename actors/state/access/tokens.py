@@ -66,7 +66,7 @@ def _until(change: Change, valid_ms: int) -> int:
 
 def _put(tables: ClusterTables, token: TokenRecord) -> None:
     others = [other for other in tables.tokens if other.name != token.name]
-    tables.tokens = tuple(sorted([*others, token], key=lambda one: one.name))
+    tables.tokens = tuple(sorted([*others, token], key=lambda stored: stored.name))
 
 
 def _find(tables: ClusterTables, name: str) -> TokenRecord | None:

@@ -20,7 +20,7 @@ def store(tables: ClusterTables, change: Change, command: c.StoreCertificate) ->
     others = [stored for stored in tables.certificates if stored is not current]
     if len(others) >= MOST_CERTIFICATES:
         raise Refused("exists", f"there are {MOST_CERTIFICATES} certificates, which is the maximum; remove some")
-    tables.certificates = tuple(sorted([*others, new], key=lambda one: (one.name, one.source)))
+    tables.certificates = tuple(sorted([*others, new], key=lambda stored: (stored.name, stored.source)))
     if new.source != "authority":
         change.emit("certificate-stored", domain=new.name, source=new.source)
     return Outcome()

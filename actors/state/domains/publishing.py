@@ -73,5 +73,5 @@ def _take(taken: dict[tuple[int, str], list[tuple[HostPort, str]]], name: str, s
         taken.setdefault((port.published, port.protocol), []).append((port, name))
 
 
-def _clash(one: HostPort, other: HostPort) -> bool:
-    return one.host_ip == other.host_ip or one.host_ip in _ANY_ADDRESS or other.host_ip in _ANY_ADDRESS
+def _clash(first: HostPort, other: HostPort) -> bool:
+    return first.host_ip == other.host_ip or first.host_ip in _ANY_ADDRESS or other.host_ip in _ANY_ADDRESS

@@ -94,7 +94,7 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
         they only keep theirs while it is needed."""
         others = [other for other in self.shares if other.number != share.number]
         kept = [share] if share.networks or not share.engine else []
-        return tuple(sorted([*others, *kept], key=lambda one: one.number))
+        return tuple(sorted([*others, *kept], key=lambda kept_share: kept_share.number))
 
     def _without_unused(self) -> SharedNetworks:
         used = [name for share in self.shares for name in share.networks]

@@ -55,6 +55,6 @@ def contains(outer: str, inner: str) -> bool:
     return inner == outer or inner.startswith(f"{outer}/")
 
 
-def overlap(one: str, other: str) -> bool:
+def overlap(first: str, other: str) -> bool:
     """Whether these volumes are different directories, of which one contains the other."""
-    return is_directory(one) and one != other and (contains(one, other) or contains(other, one))
+    return is_directory(first) and first != other and (contains(first, other) or contains(other, first))

@@ -150,7 +150,7 @@ def with_ports(spec: ServiceSpec) -> ServiceSpec:
     if has_docker_ports(spec) and any(not domain.target for domain in spec.domains):
         spec = _with_first_port_proxied(spec)
     # A redirect can use any port, so it comes last.
-    for domain in sorted(spec.domains, key=lambda one: bool(one.redirect)):
+    for domain in sorted(spec.domains, key=lambda route: bool(route.redirect)):
         if port_of(spec, domain) is None:
             first = port_of(spec, Domain(name=domain.name)) or DEFAULT_PORT
             port = msgspec.structs.replace(DEFAULT_PORT, target=domain.target or first.target or first.published)

@@ -569,9 +569,9 @@ def is_temporary(spec: ServiceSpec) -> bool:
     return TEMPORARY in spec.container_labels
 
 
-def is_same_template(one: ServiceSpec, other: ServiceSpec) -> bool:
+def is_same_template(first: ServiceSpec, other: ServiceSpec) -> bool:
     """Whether replicas of both specs are interchangeable."""
-    return all(_made_from(one, field) == _made_from(other, field) for field in TEMPLATE)
+    return all(_made_from(first, field) == _made_from(other, field) for field in TEMPLATE)
 
 
 def in_order_of(spec: ServiceSpec, before: ServiceSpec) -> ServiceSpec:

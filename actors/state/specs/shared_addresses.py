@@ -22,18 +22,18 @@ class Claimant(NamedTuple):
     is_leaving: bool
 
 
-def are_same_port(one: HostPort, other: HostPort) -> bool:
+def are_same_port(first: HostPort, other: HostPort) -> bool:
     """Check whether only one of two published ports can be open on a host."""
-    if not one.published or (one.published, one.protocol) != (other.published, other.protocol):
+    if not first.published or (first.published, first.protocol) != (other.published, other.protocol):
         return False
-    return one.host_ip == other.host_ip or any(port.host_ip in ("", *_ANY_ADDRESS) for port in (one, other))
+    return first.host_ip == other.host_ip or any(port.host_ip in ("", *_ANY_ADDRESS) for port in (first, other))
 
 
-def share_addresses(one: ServiceSpec, other: ServiceSpec) -> bool:
+def share_addresses(first: ServiceSpec, other: ServiceSpec) -> bool:
     """Check whether two services have a domain or a proxied port in common."""
-    if any(_find_domain(other, domain) for domain in one.domains):
+    if any(_find_domain(other, domain) for domain in first.domains):
         return True
-    return any(_has_proxied_port(other, port) for port in one.ports)
+    return any(_has_proxied_port(other, port) for port in first.ports)
 
 
 def list_withheld_ports(claimants: Sequence[Claimant]) -> tuple[tuple[str, HostPort], ...]:

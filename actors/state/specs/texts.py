@@ -117,9 +117,9 @@ def _values(change: Change, field: str, owner: str, values: Mapping[str, str]) -
     return {name: change(Text(field, (owner, name), value, "variable")) for name, value in values.items()}
 
 
-def _hook(change: Change, field: str, number: str, one: StartCommand) -> StartCommand:
-    command = _words(change, field, (number,), one.command)
-    return replace(one, command=command, env=_values(change, field, number, one.env))
+def _hook(change: Change, field: str, number: str, hook: StartCommand) -> StartCommand:
+    command = _words(change, field, (number,), hook.command)
+    return replace(hook, command=command, env=_values(change, field, number, hook.env))
 
 
 def _config(change: Change, file: MountedFile) -> MountedFile:

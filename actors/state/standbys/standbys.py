@@ -47,7 +47,7 @@ def begin(tables: ClusterTables, change: Change, service: Service) -> None:
     kept = [
         engine for engine in former if engine not in tables.volumes.engines_with(volume) and nodes.with_engine(engine)
     ]
-    engines = (None, *sorted(kept, key=lambda one: not nodes.is_reachable(one)), None, None)[:MEMBERS]
+    engines = (None, *sorted(kept, key=lambda engine: not nodes.is_reachable(engine)), None, None)[:MEMBERS]
     database = Database(service=service.name, volume=volume, number=change.index, group=Group(), engines=engines)
     tables.databases[service.name] = database
     _stop_replicas(tables, change, service)

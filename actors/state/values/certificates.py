@@ -42,8 +42,8 @@ def best_for(domain: str, certificates: Iterable[CertificateRecord], now_ms: int
         certificate for certificate in certificates if certificate.source != "authority" and is_for(certificate, domain)
     ]
 
-    def rank(one: CertificateRecord) -> tuple[bool, int, int]:
-        return one.expires_ms <= now_ms, _ORDER.index(one.source), -one.expires_ms
+    def rank(certificate: CertificateRecord) -> tuple[bool, int, int]:
+        return certificate.expires_ms <= now_ms, _ORDER.index(certificate.source), -certificate.expires_ms
 
     return min(found, key=rank, default=None)
 
