@@ -38,6 +38,8 @@ class Done(TypedDict):
     log_index: NotRequired[int]
     reason: NotRequired[str]
     """What a request in progress waits for."""
+    dangers: NotRequired[list["Danger"]]
+    """What the removal of a service or a stack, or the choice of a volume's copy, gives up."""
     removed_services: NotRequired[list[str] | None]
     """After a cluster was replaced, as in ClusterView."""
     stored: NotRequired[bool]
@@ -848,6 +850,8 @@ class RolloutView(TypedDict):
     """The backups for which the release waits, or has waited."""
     undoing_backups: NotRequired[list[ReleaseBackupView]]
     """After a failure: the backups from before the oldest release since the last one that worked."""
+    dangers: NotRequired[list["Danger"]]
+    """Before a removal: what it would destroy."""
 
 
 class StackSummary(TypedDict):
@@ -1182,9 +1186,6 @@ class VolumeChoice(TypedDict):
 
 class VolumeUsed(Done):
     """Replicas continue with the chosen data."""
-
-    dangers: NotRequired[list[Danger]]
-    """What they continue without."""
 
 
 class VolumeList(TypedDict):

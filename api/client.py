@@ -374,7 +374,7 @@ class Client(OutputVerbs):
     def _report_deployment(self, deployed: StackDetail) -> None:
         """Let a subclass log the warnings of a deployment, as `Yard` does. A client leaves them in the answer."""
 
-    def _report_dangers(self, changed: Sequence[CallView | ServiceDetail | StackDetail]) -> None:
+    def _report_dangers(self, changed: Sequence[CallView | ServiceDetail | StackDetail | Done]) -> None:
         """Let a subclass log the dangers of changes, as `Yard` does. A client leaves them in the answers."""
 
     def _patch(self, change: Change, name: str, spec: Spec) -> ServiceDetail:
@@ -414,6 +414,7 @@ class Client(OutputVerbs):
     ) -> list[ServiceDetail]:
         change = self._begin_change(action, within)
         changed = [self._send(change, "POST", path_of("services", name, action), body) for name in listed(services)]
+        self._report_dangers(changed)
         return self._await_rollout(change, changed)
 
     def _await_rollout(self, change: Change, changed: list[_Change]) -> list[_Change]:
@@ -436,6 +437,7 @@ class Client(OutputVerbs):
     def _remove(self, verb: str, paths: list[str], within: Within) -> list[Done]:
         change = self._begin_change(verb, within)
         answers = [self._send(change, "DELETE", path) for path in paths]
+        self._report_dangers(answers)
         change.await_verdict(lambda _: read_removal(self, paths), rollout_error)
         return answers
 

@@ -50,6 +50,7 @@ from .services.plan_previews import PlanPreviews
 from .services.rebalancing import Rebalancing
 from .services.release_checks import ReleaseChecks
 from .services.releases import Releases
+from .services.removals import Removals
 from .services.rollouts import Rollouts
 from .services.services import Services
 from .services.stack_mounts import MountChecks
@@ -111,6 +112,7 @@ class Parts:
             PastUsage(shared, home),
             Stacks(shared, others, notes, kept, reading, domains, departures),
             Releases(shared, others, kept, departures),
+            Removals(shared),
             MountChecks(shared, offer),
             PlanPreviews(shared, others, notes, kept, reading, domains, departures),
             Rebalancing(shared),

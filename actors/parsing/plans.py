@@ -159,6 +159,7 @@ class PlannedProject(NamedTuple):
             keeps=read.inactive,
             like_compose=read.like_compose,
             mounted_ranges=read.networking.findings.ranges,
+            defaults=read.networking.findings.defaults or self.project.find_defaults(),
         )
 
 

@@ -28,20 +28,20 @@ def included_variable_files(sources: Sources) -> Iterator[tuple[tuple[str, ...],
 
 def check_included_settings(sources: Sources) -> None:
     """Raise WrongFile if a directly included file has a top-level `x-raftyard`."""
-    for file in _list_included_files(sources):
+    for file in list_included_files(sources):
         if _read_mapping(file).get(OURS):
             raise WrongFile(f"{file}: its top-level x-raftyard is not included; write it in {sources.label}")
 
 
 def notes_on_included_extensions(sources: Sources) -> Iterator[str]:
     """Warn of a misspelt top-level `x-raftyard` in a directly included file, which the server never sees."""
-    for file in _list_included_files(sources):
+    for file in list_included_files(sources):
         for key in map(str, _read_mapping(file)):
             if key != OURS and (why := explain_extension(key, is_top_level=True)):
                 yield f"{key[:100]} in {file.name} is ignored: {why} It belongs in {sources.label}"
 
 
-def _list_included_files(sources: Sources) -> list[Path]:
+def list_included_files(sources: Sources) -> list[Path]:
     folder = project_folder(sources)
     return [file for include in _list_includes(sources) for file in _resolve_paths(folder, include.get("path"))]
 

@@ -31,7 +31,7 @@ from ..output.standbys import describe_upgrade, standbys_of
 from ..output.tables import SERVICES, TASKS
 from ..stacks.commands.logs import logs
 from ..stacks.commands.rollback import RollbackOptions, roll_back_services
-from ..stacks.dangers import confirm_service_change, echo_dangers
+from ..stacks.dangers import confirm_removal, confirm_service_change, echo_dangers
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
 
@@ -252,15 +252,20 @@ def _restart(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s
 
 @service.command("remove")
 @name_of("services", "names", nargs=-1, required=True)
+@_yes_option
 @with_removal_wait
 @with_client
-def _remove(client: Client, names: tuple[str, ...], is_waiting: bool, timeout_s: float) -> None:
+def _remove(client: Client, names: tuple[str, ...], is_agreed: bool, is_waiting: bool, timeout_s: float) -> None:
     """Stop and remove services."""
+    paths = [f"services/{name}" for name in names]
+    is_confirmed = not is_agreed and confirm_removal(client, paths, ", ".join(names))
     for name in names:
-        client.delete(name)
+        [removed] = client.delete(name)
+        if not is_confirmed:
+            echo_dangers(removed.get("dangers", ()))
         click.echo(f"{name} removed")
     if is_waiting:
-        raise click.exceptions.Exit(follow_removal(client, [f"services/{name}" for name in names], timeout_s))
+        raise click.exceptions.Exit(follow_removal(client, paths, timeout_s))
 
 
 service.add_command(switchover)

@@ -19,6 +19,7 @@ from ..output.tables import SERVICES, STACKS
 from ..stacks.commands.deployment_options import with_deployment_options
 from ..stacks.commands.preview import preview_deployment
 from ..stacks.commands.rollback import roll_back_stack
+from ..stacks.dangers import confirm_removal, echo_dangers
 from ..stacks.deployment import deploy_stack
 from ..stacks.deployment_request import Deployment
 from ..stacks.options import with_sources
@@ -101,14 +102,20 @@ def _ps(client: Client, name: str) -> Answer:
 @stack.command("remove")
 @name_of("stacks")
 @click.option("--version", type=click.IntRange(min=0), help="Fail unless the stack has this version.")
+@click.option("-y", "--yes", "is_agreed", is_flag=True, help="Do not ask about dangerous changes.")
 @with_removal_wait
 @with_client
-def _remove(client: Client, name: str, version: int | None, is_waiting: bool, timeout_s: float) -> None:
+def _remove(
+    client: Client, name: str, version: int | None, is_agreed: bool, is_waiting: bool, timeout_s: float
+) -> None:
     """Remove a stack with all its services.
 
     Its named volumes stay. For seven days, `stack rollback` brings it back, including its anonymous volumes.
     """
-    client.ask("DELETE", f"stacks/{name}", version=version)
+    is_confirmed = not is_agreed and confirm_removal(client, [f"stacks/{name}"], name)
+    removed = client.ask("DELETE", f"stacks/{name}", version=version)
+    if not is_confirmed:
+        echo_dangers(removed.get("dangers", ()))
     click.echo(f"stack {name} removed")
     if is_waiting:
         raise click.exceptions.Exit(follow_removal(client, [f"stacks/{name}"], timeout_s))

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 
 import click
 
 from raftyard.actors.errors import InvalidRequest, NotFound, NotPermitted
 from raftyard.actors.parsing.printable import printable
+from raftyard.api.calling.http_client import TooOld
 from raftyard.api.client import Client
 
 from ..errors import Failed
@@ -30,9 +32,9 @@ def echo_dangers(dangers: Iterable[Danger], *, err: bool = True) -> None:
         echo_wrapped(f"warning: {printable(danger['sentence'])}", err=err)
 
 
-def confirm_dangers(planned: PlanView, name: str, verb: str = "Deploy") -> None:
+def confirm_dangers(dangers: Iterable[Danger], name: str, verb: str = "Deploy") -> None:
     """Print the dangers of a plan. Raises Failed unless the user accepts them."""
-    echo_dangers(planned["dangers"])
+    echo_dangers(dangers)
     if not click.confirm(f"{verb} {name} anyway?", err=True):
         raise Failed("nothing was changed")
 
@@ -69,5 +71,21 @@ def confirm_service_change(client: Client, name: str, change: dict[str, Any], ve
     except (InvalidRequest, NotFound, NotPermitted):
         return False  # The answer to the change itself has the better error, or else its dangers.
     if "dangers" in planned:
-        confirm_dangers(planned, name, verb)
+        confirm_dangers(planned["dangers"], name, verb)
     return "dangers" in planned
+
+
+def confirm_removal(client: Client, paths: Sequence[str], subject: str, *, only_deletions: bool = False) -> bool:
+    """On a terminal, have the user accept the dangers of removing these services or stacks. Returns whether any were
+    shown. Raises Failed."""
+    if not is_attended():
+        return False
+    dangers: list[Danger] = []
+    for path in paths:
+        with suppress(NotFound, NotPermitted, TooOld):  # The removal itself has the better error, or else its dangers.
+            dangers += client.ask("GET", f"{path}/removal").get("dangers", ())
+    if only_deletions:
+        dangers = [danger for danger in dangers if danger.get("is_deleted")]
+    if dangers:
+        confirm_dangers(dangers, subject, "Remove")
+    return bool(dangers)

@@ -137,7 +137,7 @@ def _ask_about_dangers(client: Client, deployment: Deployment, document: Documen
         return deployment  # The deployment is refused, too, with the line of the mistake.
     if not planned.get("dangers"):
         return deployment
-    confirm_dangers(planned, deployment.name)
+    confirm_dangers(planned["dangers"], deployment.name)
     return replace(deployment, version=planned["version"], has_shown_dangers=True)
 
 

@@ -156,7 +156,7 @@ class Verbs(Client, ABC):
             log_notice(f"stack {deployed['name']}: {warning['path']}: {warning['message']}")
         self._report_dangers([deployed])
 
-    def _report_dangers(self, changed: Sequence[CallView | ServiceDetail | StackDetail]) -> None:
+    def _report_dangers(self, changed: Sequence[CallView | ServiceDetail | StackDetail | Done]) -> None:
         for answer in changed:
             for danger in answer.get("dangers", ()):
                 log_notice(danger["sentence"])

@@ -13,6 +13,7 @@ from raftyard.api.calling.older_servers.ties import adapt_to_server
 from raftyard.api.client import Client
 
 from .build import prepare_images
+from .default_values import note_defaults
 from .direct_ports import publish_directly
 from .docker_networks import extend_networks
 from .host_access import prepare_access
@@ -64,6 +65,7 @@ def compose_document(
         publish_directly(client, name, loaded.document, deployed)
     keep_orphans(loaded.document, choice, deployed)
     note_trusted_ranges(client, loaded.document)
+    note_defaults(sources, loaded.document)
     repeat_takeover(client, name, loaded.document, deployed)
     if access.is_up and not choice.names:
         extend_networks(client, loaded.document, deployed)

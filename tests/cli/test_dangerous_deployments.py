@@ -127,6 +127,75 @@ def test_the_rollback_of_a_service_names_the_port_that_it_opens(served):
     assert "Port 8080/tcp of shop_web opens" in served.run("service", "rollback", "shop_web").stderr
 
 
+@pytest.mark.parametrize("command", ["stack rollback shop", "service rollback shop_db --to-version 1"])
+def test_a_terminal_is_asked_about_any_danger_of_a_rollback_and_a_script_only_stops_at_risks(
+    served, monkeypatch, command
+):
+    for password in ({}, {"PASSWORD": "hunter1"}):
+        deploy(served, {"db": {"image": "db", "environment": password}})
+        served.sleep(8)
+    refused = served.run(*command.split())
+    assert (refused.exit_code, refused.stderr.count("shop_db loses credentials")) == (1, 1)
+    assert served.run(*command.split(), "--yes").exit_code == 0
+    served.sleep(8)
+
+    monkeypatch.setattr(questions, "is_attended", lambda: True)
+    assert "Roll back anyway?" in served.run("service", "rollback", "shop_db", "--to-version", "2", input="n\n").stderr
+    monkeypatch.setattr(questions, "is_attended", lambda: False)
+    warned = served.run("service", "rollback", "shop_db", "--to-version", "2")
+    assert (warned.exit_code, warned.stderr.count("may no longer be valid: PASSWORD")) == (0, 1)
+
+
+@pytest.mark.parametrize("command", ["service remove shop_db", "stack remove shop", "scale shop_db=1"])
+def test_deleting_anonymous_volumes_is_asked_about_or_reported(served, monkeypatch, command):
+    deploy(served, {"db": db("/data")["db"] | {"scale": 2}})
+    served.sleep(3)
+
+    monkeypatch.setattr(questions, "is_attended", lambda: True)
+    assert served.run(*command.split(), input="n\n").exit_code == 1
+    assert served.client.service("shop_db")["replicas"] == 2
+    monkeypatch.setattr(questions, "is_attended", lambda: False)
+    ran = served.run(*command.split())
+
+    assert (ran.exit_code, " ".join(ran.stderr.split()).count("is deleted")) == (0, 1)
+
+
+def test_a_change_of_one_service_has_the_dangers_of_a_deployment(served):
+    spec = {"image": "db", "env": {"PASSWORD": "hunter1"}, "volumes": [{"source": "data", "target": "/data"}]}
+    served.client.ask("PUT", "services/db", spec)
+
+    patched = served.client.ask("PATCH", "services/db", {"volumes": None})
+    replaced = served.client.ask("PUT", "services/db", {"image": "db"})
+
+    kinds = [danger["kind"] for danger in (*patched["dangers"], *replaced["dangers"])]
+    assert kinds == ["data-left", "starts-empty", "credential-removed"]
+
+
+@pytest.mark.parametrize(
+    "service",
+    [
+        {"environment": {"PASSWORD": "${VALUE:-example}"}},
+        {"environment": {"URL": "postgres://app:${VALUE-example}@db/v${TAG:-1}"}},
+        {"command": 'redis-server --requirepass "${VALUE:-example}"'},
+    ],
+)
+def test_a_credential_that_falls_back_to_its_default_is_a_danger(served, monkeypatch, service):
+    monkeypatch.setattr(loader, "reference_loader", lambda: None)
+    services, variables = {"db": {"image": "db"} | service}, Path(".env")
+    for value in ("sesame", "rotated-1"):
+        variables.write_text(f"VALUE={value}\n")
+        assert deploy(served, services).stderr == ""
+    sent = {"name": "shop", "document": json.dumps(stack_of(services))}
+    [planned] = served.client.ask("POST", "plan", {"stack": sent})["dangers"]
+
+    variables.unlink()
+    ran = deploy(served, services)
+
+    assert (ran.exit_code, planned["kind"]) == (0, "default-credential")
+    assert planned["sentence"] in " ".join(ran.stderr.split()) and "set VALUE in .env" in planned["sentence"]
+    assert deploy(served, services).stderr == ""
+
+
 def test_a_forgotten_profile_is_no_danger(served):
     services = web() | {"db": {"image": "db", "volumes": ["data:/data"], "profiles": ["all"]}}
     deploy(served, services, "--profile", "all")

@@ -61,13 +61,45 @@ def test_scaling_asks_before_it_adds_a_second_writer(visit, pictures):
         page.close()
 
 
-def test_removing_a_service_names_the_volume_of_its_image(visit):
+def test_removing_a_service_names_the_volume_of_its_image(visit, pictures):
     with served_simulation() as served:
         served.client.ask("PUT", "services/db", {"image": "declares-volume"})
         served.sleep(10)
         page = visit(url=f"{served.url}/#0/services/db")
         page.get_by_role("button", name="Remove…").click()
-        page.get_by_role("dialog").get_by_text("The data in /declared is deleted after seven days.").wait_for()
+        page.get_by_role("dialog").get_by_text("volumes of db (/declared) is deleted after seven days.").wait_for()
+        pictures(page, "removal")
+        page.close()
+
+
+def test_an_update_and_each_rollback_ask_about_an_older_database(visit, pictures):
+    with served_simulation() as served:
+        for image in ("postgres:15", "postgres:16", "postgres:17"):
+            served.client.ask(
+                "PUT", "stacks/shop", {"document": FILE.replace("NAME", "data").replace("postgres", image)}
+            )
+            served.sleep(10)
+        served.client.ask("PUT", "services/db", {"image": "postgres:17", "volumes": [{"source": "d", "target": "/d"}]})
+        served.sleep(10)
+        page = visit(url=f"{served.url}/#0/services/shop_db")
+        dialog = page.get_by_role("dialog")
+
+        page.get_by_role("button", name="Roll back…").click()
+        dialog.get_by_role("alert").get_by_text("postgres:16 after postgres:17").wait_for()
+        dialog.get_by_role("combobox").select_option("1")
+        dialog.get_by_role("alert").get_by_text("postgres:15 after postgres:17").wait_for()
+        pictures(page, "older-database")
+        with page.expect_response(lambda response: response.request.method == "POST"):
+            page.get_by_role("button", name="Roll back shop_db").click()
+        assert served.client.service("shop_db")["spec"]["image"] == "postgres:15"
+
+        page.goto(f"{served.url}/#0/services/db")
+        page.get_by_role("button", name="Update…").click()
+        dialog.get_by_role("textbox", name="Image").fill("postgres:16")
+        dialog.get_by_role("button", name="Update", exact=True).click()
+        dialog.get_by_role("button", name="Update anyway").wait_for()
+        pictures(page, "older-update")
+        assert served.client.service("db")["spec"]["image"] == "postgres:17"
         page.close()
 
 

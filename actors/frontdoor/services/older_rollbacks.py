@@ -6,12 +6,14 @@ from typing import cast
 
 import msgspec
 
-from ...leader.answers.older_rollbacks import STACK_ROLLBACK, RollbackPreview
+from ...errors import Unavailable
+from ...leader.answers.older_rollbacks import SERVICE_ROLLBACK, STACK_ROLLBACK, RollbackPreview
 from ...leader.answers.releases import RollbackRefusal
 from ...leader.answers.services import SERVICE
 from ...leader.answers.stacks import STACK
+from ...problems.dangers.consent import list_risks
 from ...requests import RollBackService, RollBackStack
-from ...responses import ServiceDetail, StackDetail, StackRollback
+from ...responses import Danger, ServiceDetail, StackDetail, StackRollback
 from ...state.specs.service import ServiceSpec
 from ...state.values import commands
 from ...system import Promise
@@ -41,7 +43,7 @@ class OlderRollbacks(Part):
         self._sender.check_sender(command, by)
 
         def send(preview: RollbackPreview) -> Promise[StackDetail]:
-            require_consent(preview, is_confirmed=request.confirm)
+            require_consent(preview.get("risks", ()), is_confirmed=request.confirm)
             specs = msgspec.convert(preview["specs"], dict[str, ServiceSpec])
             permitted = kept(None) if by.stacks is None else self._others.check(stack, specs.items(), by)
             sent = permitted.then(lambda _: self._sender.change(command, by, about=STACK(stack)))
@@ -53,7 +55,23 @@ class OlderRollbacks(Part):
 
     def roll_back_service(self, request: RollBackService) -> Promise[ServiceDetail]:
         command = commands.RollBackService(name=request.service, version=request.version, to_version=request.to_version)
-        return self._sender.change(command, request.by, about=SERVICE(request.service))
+        self._sender.check_sender(command, request.by)
+        listed: Promise[list[Danger]] = self._door.context.promise()
+
+        def take_dangers(asked: Promise[list[Danger]]) -> None:
+            if isinstance(asked.error, Unavailable):
+                listed.fail(asked.error)
+            else:
+                listed.keep(asked.value or [])  # A leader with an older version cannot say.
+
+        def send(dangers: list[Danger]) -> Promise[ServiceDetail]:
+            require_consent(list_risks(dangers), is_confirmed=request.confirm)
+            sent = self._sender.change(command, request.by, about=SERVICE(request.service))
+            return sent.then(lambda detail: detail | {"dangers": dangers} if dangers else detail)
+
+        question = SERVICE_ROLLBACK(msgspec.json.encode(command).decode())
+        self._questions.ask_any_leader(question, CHANGE_S).on_settled(take_dangers)
+        return listed.then(send)
 
     def _preview_rollback(self, stack: str, patience_s: float) -> Promise[RollbackPreview]:
         def raise_refusal(preview: RollbackPreview | RollbackRefusal) -> RollbackPreview:

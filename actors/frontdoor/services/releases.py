@@ -164,7 +164,7 @@ class Releases(Part):
     def _send(
         self, choice: RollbackChoice, request: RollBackStack | RollBackService, about: TypedQuestion[T | None]
     ) -> Promise[T]:
-        require_consent(choice["plan"], is_confirmed=request.confirm)
+        require_consent(choice["plan"].get("risks", ()), is_confirmed=request.confirm)
         command = commands.decode(b64decode(choice["command"]))
         assert isinstance(command, commands.RestoreRelease)
         specs = [(definition.name, definition.spec) for definition in command.services]

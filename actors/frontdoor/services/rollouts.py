@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from ...errors import InvalidRequest, NotPermitted
 from ...leader.answers.removals import REMOVAL
 from ...leader.answers.rollouts import ROLLOUT, STACK_CHANGE, WITHOUT_ROLLBACK, encode_changes
+from ...leader.answers.stacks import DANGERS
 from ...messages import PORT_PUBLISHER, Author
 from ...requests import DescribeRemoval, DescribeRollout
 from ...responses import ProblemView, RolloutView, ServiceDetail
@@ -79,8 +80,13 @@ class Rollouts(Part):
             _check_may_see(by, stack)
         check_has_verdicts(self._door.view, self._claims)
 
-        def judge(services: list[RemovalFacts]) -> RolloutView:
-            return judge_removal([facts for facts in services if by.reads_all or facts["stack"] in (by.stacks or ())])
+        def judge(services: list[RemovalFacts]) -> Promise[RolloutView]:
+            visible = [facts for facts in services if by.reads_all or facts["stack"] in (by.stacks or ())]
+            verdict = judge_removal(visible)
+            if not any(facts["exists"] for facts in visible):
+                return kept(verdict)
+            asked = self._questions.ask_leader(DANGERS(stack or None, names=(service,) if service else ()))
+            return asked.then(lambda dangers: verdict | {"dangers": dangers} if dangers else verdict)
 
         return self._questions.ask_leader(REMOVAL(stack or None, names=(service,) if service else ())).then(judge)
 

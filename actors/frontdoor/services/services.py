@@ -33,6 +33,7 @@ from ...responses import NodeFacts, ServiceDetail, ServiceList, SettingsView, Ta
 from ...scheduling.preview.plan_requests import ServicePlanRequest
 from ...state.rules import Rules
 from ...state.services.commands import cannot_become
+from ...state.specs.credentials import HIDDEN
 from ...state.specs.service import Mode, ServiceSpec
 from ...state.specs.volumes import written_mounts
 from ...state.values import commands
@@ -117,17 +118,18 @@ class Services(Part):
             pulls=request.pull,
             backup_within_s=self._settings.choose_backup_time(request.backup_within_s, [spec]),
         )
-        changed = self._put(command, request.by)
+        changed = self._put(command, request.by, may_lose=request.version != 0)
         return changed.then(lambda service: self._add_notes(service, is_new=service["version"] == 1))
 
-    def _put(self, command: commands.PutService, by: Author) -> Promise[ServiceDetail]:
+    def _put(self, command: commands.PutService, by: Author, *, may_lose: bool) -> Promise[ServiceDetail]:
+        """Send a change. Its dangers take another question, which is skipped if neither side has anything at stake."""
         self._domains.check_claims([(command.name, command.spec)])
-        return self._settings.adapt_to_rules(command).then(lambda adapted: self._send_with_dangers(adapted, by))
+        is_at_stake = may_lose or written_mounts(command.spec) or command.spec.ports
+        send = self._send_with_dangers if is_at_stake else self._send
+        return self._settings.adapt_to_rules(command).then(lambda adapted: send(adapted, by))
 
     def _send_with_dangers(self, command: commands.PutService, by: Author) -> Promise[ServiceDetail]:
-        """Ask the leader what the change of a service with data or ports endangers. Send it even without an answer."""
-        if not (written_mounts(command.spec) or command.spec.ports):
-            return self._send(command, by)
+        """Ask the leader what the change of a service endangers. Send it even without an answer."""
         self._sender.check_host(command)
         change = ServicePlanRequest(name=command.name, spec=command.spec, keeps_replicas=command.keeps_replicas)
         listed: Promise[Dangers] = self._door.context.promise()
@@ -155,7 +157,8 @@ class Services(Part):
         def write(service: ServiceDetail) -> Promise[ServiceDetail]:
             command = _make_patch_command(service, request, looks_up)
             within_s = self._settings.choose_backup_time(request.backup_within_s, [command.spec])
-            return self._put(msgspec.structs.replace(command, backup_within_s=within_s), request.by)
+            command = msgspec.structs.replace(command, backup_within_s=within_s)
+            return self._put(command, request.by, may_lose=_has_anything_to_lose(service))
 
         def retry_if_stale(written: Promise[ServiceDetail]) -> None:
             if isinstance(written.error, StaleVersion) and request.version is None and tries > 1:
@@ -216,6 +219,13 @@ def _read_checked_spec(body: Any, name: str) -> ServiceSpec:
     spec = read_spec(body, name=name)
     check_schedule(spec)
     return spec
+
+
+def _has_anything_to_lose(service: ServiceDetail) -> bool:
+    """Check whether a service has data, ports, a placement or credentials, which answers show as HIDDEN."""
+    spec = service["spec"]
+    has_guards = any(spec.get(field) for field in ("ports", "placement", "secrets")) or HIDDEN in str(spec)
+    return has_guards or bool(service.get("data"))
 
 
 def _make_patch_command(service: ServiceDetail, request: ChangeService, looks_up: bool) -> commands.PutService:

@@ -127,7 +127,9 @@ class Stacks(Part):
         self._domains.check_claims(stack.services)
         permitted = self._others.check(request.stack, stack.services, request.by)
         adapted = permitted.then(lambda _: self._settings.adapt_to_rules(command))
-        deployed = adapted.then(lambda command: self._send_deployment(command, request.by, stack.networking.findings))
+        findings = stack.networking.findings
+        findings = replace(findings, defaults=findings.defaults or project.find_defaults())
+        deployed = adapted.then(lambda command: self._send_deployment(command, request.by, findings))
         deployed.then(lambda _: self._domains.retry_certificates(stack.services))
         return deployed.then(lambda detail: self._add_warnings_and_notes(detail, stack))
 
@@ -189,6 +191,7 @@ class Stacks(Part):
             keeps=command.keeps,
             keeps_replicas=command.keeps_replicas,
             mounted_ranges=findings.ranges,
+            defaults=findings.defaults,
         )
         dangers = self._questions.ask_any_leader(DANGERS(of=deployment), ELECTION_S)
         return self._send_with_dangers(command, deployment, by, dangers)

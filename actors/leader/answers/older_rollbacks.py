@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from typing import cast, final
 
+import msgspec
+
 from ... import responses
 from ...messages import Question
 from ...problems.dangers.comparison import list_dangers
 from ...problems.dangers.consent import list_risks
 from ...problems.dangers.proposals import Proposal
+from ...state.forks import fork
 from ...state.specs.redaction import spec_view
+from ...state.values.commands import RollBackService
 from ...state.values.records import Refused
 from .kinds import QuestionKind, Source
 from .releases import RollbackRefusal
@@ -43,4 +47,23 @@ def _preview_stack_rollback(source: Source, question: Question) -> RollbackPrevi
     return view
 
 
+def _list_service_dangers(source: Source, question: Question) -> list[responses.Danger]:
+    """List the dangers of the command RollBackService in the `name`. Only applying it shows where it goes."""
+    command = msgspec.json.decode(question.name or "", type=RollBackService)
+    copy = fork(source.state)
+    copy.apply(copy.applied_index + 1, 0, command)
+    restored = copy.service_table().find(command.name)
+    if restored is None:
+        return []  # The command itself will be refused.
+    proposal = Proposal(
+        stack=restored.stack,
+        service=restored.name,
+        action="rollback",
+        specs={restored.name: restored.spec},
+        images={restored.name: restored.next_image},
+    )
+    return list_dangers(source.state, proposal)
+
+
+SERVICE_ROLLBACK = QuestionKind("service-rollback", _list_service_dangers)
 STACK_ROLLBACK = QuestionKind("stack-rollback", _preview_stack_rollback)

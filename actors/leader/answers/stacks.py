@@ -10,7 +10,7 @@ from ... import responses
 from ...messages import Question
 from ...problems.dangers.calls import list_call_dangers
 from ...problems.dangers.comparison import list_dangers
-from ...problems.dangers.proposals import propose_deployment, propose_service
+from ...problems.dangers.proposals import propose_deployment, propose_removal, propose_service
 from ...scheduling.preview.plan_requests import CallPlanRequest, PlanRequest, ServicePlanRequest, StackPlanRequest
 from ...state.machine import ClusterState
 from ...state.specs.redaction import spec_view
@@ -85,8 +85,14 @@ def list_planned_dangers(state: ClusterState, request: PlanRequest | None) -> li
     return []
 
 
-def _list_deployment_dangers(source: Source, question: Question) -> list[responses.Danger]:
-    return list_planned_dangers(source.state, question.of)
+def _list_change_dangers(source: Source, question: Question) -> list[responses.Danger]:
+    """Answer for a plan request, or else for the removal of the service in `names`, or of the stack with the `name`."""
+    if question.of is not None:
+        return list_planned_dangers(source.state, question.of)
+    service = question.names[0] if question.names else ""
+    if not (service or question.name):
+        return []
+    return list_dangers(source.state, propose_removal(source.state, question.name or "", service))
 
 
 def _summarize_stack(state: ClusterState, stack: StackRecord) -> responses.StackSummary:
@@ -101,7 +107,7 @@ def _summarize_stack(state: ClusterState, stack: StackRecord) -> responses.Stack
     }
 
 
-DANGERS = QuestionKind("dangers", _list_deployment_dangers)
+DANGERS = QuestionKind("dangers", _list_change_dangers)
 KNOWN_STACK = QuestionKind("known-stack", _recall_stack)
 STACKS = QuestionKind("stacks", _list_stacks)
 STACK = QuestionKind("stack", _describe_stack)

@@ -9,6 +9,7 @@ import msgspec
 
 from ...state.specs.backups import MAX_PROJECT_PATH
 from .values import boolean
+from .variables import MAX_DEFAULTS
 
 COMPOSE_LABELS = "x-compose-labels"
 """The top-level key with which `raftyard up` says which labels Compose would give the containers of each service."""
@@ -63,6 +64,8 @@ class Findings(msgspec.Struct, frozen=True, kw_only=True):
     """By `source`, the relative paths of the mounts that have backups."""
     builds: Annotated[dict[str, _ExactImage], msgspec.Meta(max_length=MAX_BUILDS)] = {}
     """See `PutStack`."""
+    defaults: Annotated[tuple[tuple[str, str], ...], msgspec.Meta(max_length=MAX_DEFAULTS)] = ()
+    """(variable, default) for the unset variables that have a default in the files."""
 
 
 def read_findings(document: Mapping[str, object]) -> Findings:

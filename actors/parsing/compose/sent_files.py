@@ -12,7 +12,7 @@ from .environment import resolve_environments
 from .merging import merge_files
 from .profiles import INACTIVE, NONE_ENABLED, apply_profiles
 from .values import kind_of, pairs, texts
-from .variables import Replacer, WrongVariable
+from .variables import Replacer, WrongVariable, find_defaults
 
 if TYPE_CHECKING:
     from ..yaml_document import Document
@@ -40,6 +40,12 @@ class SentProject(NamedTuple):
         """Select the variables that a single text refers to with a dollar sign."""
         names = set(_REFERENCE.findall(self.document)) if isinstance(self.document, str) else ()
         return {name: value for name, value in (self.variables or {}).items() if name in names}
+
+    def find_defaults(self) -> tuple[tuple[str, str], ...]:
+        """List the variables that get their default here. The sender of a finished document has replaced them."""
+        if isinstance(self.document, Mapping) and self.variables is None and self.profiles is None:
+            return ()
+        return find_defaults(str(self.document), self.variables or {})
 
 
 def read_body(body: object) -> SentProject:

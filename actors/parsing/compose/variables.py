@@ -13,6 +13,8 @@ _BRACED = re.compile(r"(?P<name>[A-Za-z_]\w*)(?P<how>:?[-?+])?", re.ASCII)
 _BRACE = re.compile(r"\$\{|\}")
 _DEEPEST = 20
 """How deeply defaults may be nested."""
+_DEFAULT = re.compile(r"\$\{([A-Za-z_]\w{0,200})(:?)-([^${}]{1,500})\}", re.ASCII)
+MAX_DEFAULTS = 1_000
 
 
 class WrongVariable(ValueError):
@@ -33,6 +35,15 @@ def with_variables(value: Any, environ: Mapping[str, str], unset: dict[str, None
     `${NAME:+other}`. `$$` is a dollar sign, and so is any other dollar. Defaults may contain variables. Names that
     are not set are empty, and added to `unset`. Raises WrongVariable."""
     return Replacer(environ, unset).replace_variables(value)
+
+
+def find_defaults(text: str, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+    """List the variables in a text that get their default, as in `${NAME:-default}`, each with that default."""
+    defaults: dict[tuple[str, str], None] = {}
+    for name, colon, default in _DEFAULT.findall(text):
+        if name not in environ or (colon and not environ[name]):
+            defaults[name, default] = None
+    return tuple(defaults)[:MAX_DEFAULTS]
 
 
 class Replacer:

@@ -11,7 +11,7 @@ from ...state.specs.service_data import describe_data
 from ..second_writers import list_second_writers
 from .access import Routes, compare_domains, compare_networking
 from .consent import needs_confirm
-from .credentials import compare_credentials
+from .credentials import compare_credentials, list_default_credentials
 from .data import DataComparison
 from .programs import list_program_dangers
 from .proposals import Proposal
@@ -50,6 +50,7 @@ def _compare_sides(sides: Sides) -> Iterator[Danger]:
             yield from compare_domains(old, sides.after[successor].domains if successor else (), routes)
         if successor:
             yield from compare_credentials(sides, old, successor)
+    yield from list_default_credentials(sides)
     yield from list_program_dangers(sides)
     yield from list_second_writers(sides.stack, {name: old.spec for name, old in sides.before.items()}, sides.after)
     yield from compare_networking(sides)

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
 from operator import attrgetter
 
 from ...responses import Danger
-from ...state.specs.credentials import HIDDEN
+from ...state.specs.credentials import HIDDEN, names_credential, places_in
 from ...state.specs.service import ServiceSpec
 from ...state.specs.texts import texts_of
 from .sides import Former, Sides
@@ -42,6 +43,39 @@ def compare_credentials(sides: Sides, old: Former, successor: str) -> Iterator[D
     if older and sides.proposal.is_rollback:
         sentence = f"{successor} returns to earlier credentials, which may no longer be valid: {_name_places(older)}."
         yield old.danger("older-credential", sentence)
+
+
+def list_default_credentials(sides: Sides) -> Iterator[Danger]:
+    """List the credentials that had a value of their own, and get a default from the file, also after `down`."""
+    defaults = sides.proposal.defaults
+    if not defaults:
+        return
+    for old in (*sides.list_changed(), *sides.list_returning()):
+        successor = sides.find_successor(old)
+        if not successor or _select_fields(old.spec) == _select_fields(sides.after[successor]):
+            continue
+        before, after = _list_credentials(old.spec), _list_credentials(sides.after[successor])
+        for key, values in before.items():
+            changed = [value for value in after.get(key, ()) if value not in values]
+            if variable := _find_default(changed, defaults):
+                sentence = (
+                    f"A credential of {successor} falls back to the default in the file: {_name_places([key])}. "
+                    f"To keep its value, set {variable} in .env or in the environment."
+                )
+                yield old.danger("default-credential", sentence)
+
+
+def _find_default(values: Sequence[str], defaults: Sequence[tuple[str, str]]) -> str:
+    """Name the variable whose default is in one of these credentials. Empty if there is none."""
+    for value in values:
+        unquoted = value.strip("'\"")
+        for variable, default in defaults:
+            # The default can be the credential, a URL that contains it, or a part of it such as in `admin:${PASSWORD}`.
+            if unquoted == default or any(unquoted == default[start:end] for start, end in places_in(default)):
+                return variable
+            if names_credential(variable) and default in re.split(r"[\s:=@/,;]", unquoted):
+                return variable
+    return ""
 
 
 def _list_credentials(spec: ServiceSpec) -> Credentials:

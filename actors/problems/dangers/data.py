@@ -69,18 +69,14 @@ class DataComparison:
         sides, old = self._sides, self._old
         volume, place = name_of(mount, sides.stack), self._describe_mount(mount)
         had_backups = any(backup.volume == mount.source for backup in old.spec.backups)
-        if volume not in sides.mounted_after:
-            yield old.danger("data-left", self._describe_unused(place))
+        # Whoever removes a service knows that its volumes are no longer used, and they are kept.
+        if volume not in sides.mounted_after and sides.proposal.action != "removal":
+            user = "the stack" if sides.stack else old.name
+            yield old.danger("data-left", f"The data in {place} is left behind: {user} no longer uses it.")
         elif had_backups and mount.source not in sides.backed_up_after:
             yield old.danger("backups-removed", f"The backups of {place} stop.")
         if self._successor and (new is None or name_of(new, sides.stack) != volume):
             yield self._describe_start(mount.target, place, new)
-
-    def _describe_unused(self, place: str) -> str:
-        if self._sides.proposal.action == "removal":
-            return f"The data in {place} is kept, but is no longer in use."
-        user = "the stack" if self._sides.stack else self._old.name
-        return f"The data in {place} is left behind: {user} no longer uses it."
 
     def _list_removed_anonymous_volumes(self) -> Iterator[Danger]:
         old, successor = self._old, self._successor

@@ -29,6 +29,8 @@ class Proposal(msgspec.Struct, frozen=True, kw_only=True):
     """The exact images by service, where they are known in advance."""
     mounted_ranges: tuple[tuple[str, str, str], ...] = ()
     """See `Findings.ranges`."""
+    defaults: tuple[tuple[str, str], ...] = ()
+    """See `Findings.defaults`."""
 
     @property
     def is_rollback(self) -> bool:
@@ -44,6 +46,7 @@ def propose_deployment(state: ClusterState, deployment: StackPlanRequest) -> Pro
         removes=frozenset(present.difference(specs, deployment.keeps)),
         keeps_replicas=frozenset(deployment.keeps_replicas),
         mounted_ranges=deployment.mounted_ranges,
+        defaults=deployment.defaults,
     )
 
 

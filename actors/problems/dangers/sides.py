@@ -68,9 +68,12 @@ class Sides:
         for name, old in self.before.items():
             if name in proposal.specs or name in proposal.removes:
                 yield old
-        if not proposal.is_rollback:
-            return
-        for name in proposal.specs:
+        if proposal.is_rollback:
+            yield from self.list_returning()
+
+    def list_returning(self) -> Iterator[Former]:
+        """List the removed services that the change brings back, as they were last."""
+        for name in self.proposal.specs:
             if name not in self.before and (versions := self.past.list_versions(name)):
                 yield Former(name, versions[-1].spec, versions[-1].has_volumes)
 

@@ -42,6 +42,8 @@ class StackPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="s
     like_compose: bool | None = None
     mounted_ranges: tuple[tuple[str, str, str], ...] = ()
     """For its dangers: `Findings.ranges`."""
+    defaults: tuple[tuple[str, str], ...] = ()
+    """For its dangers: `Findings.defaults`."""
 
 
 class CallPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="call"):

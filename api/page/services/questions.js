@@ -10,51 +10,41 @@ import { difference } from './versions.js';
 import { number, plural } from '../base/words.js';
 
 const list = (names) => new Intl.ListFormat('en').format(names);
-const is = (names) => (names.length === 1 ? 'is' : 'are');
+const sentencesOf = ({ dangers = [] }) => dangers.map(({ sentence }) => sentence);
 
 /** A sentence about the other services that depend on these, if there are any. */
 function dependents(names, services) {
-  const needs = ({ spec }) => Object.keys(spec.depends_on ?? {}).some((name) => names.includes(name));
-  const others = [...services.values()].filter((service) => !names.includes(service.name) && needs(service)).map((
-    { name },
-  ) => name);
-  return others.length > 0 &&
-    `${list(others)} ${others.length > 1 ? 'depend' : 'depends'} on ${names.length > 1 ? 'these services' : 'it'}.`;
+  const needsThem = ({ spec }) => Object.keys(spec.depends_on ?? {}).some((name) => names.includes(name));
+  const others = [...services.values()].filter((service) => !names.includes(service.name) && needsThem(service));
+  const verb = others.length > 1 ? 'depend' : 'depends';
+  const object = names.length > 1 ? 'these services' : 'it';
+  return others.length > 0 && `${list(others.map(({ name }) => name))} ${verb} on ${object}.`;
 }
 
-/** What removing these services means for others, and for their data. */
-function lost(names, services) {
-  const own = names.map((name) => services.get(name) ?? {}), data = own.flatMap((service) => service.data ?? []);
-  const ports = own.flatMap(({ spec }) => spec?.ports ?? []).map(({ published }) => published).filter(Boolean).map(
-    String,
-  );
-  const kept = [...new Set(data.filter(({ kind }) => kind === 'volume').map(({ source }) => source))];
-  const deleted = [
-    ...new Set(data.filter(({ source }) => !source).map(({ target }) => target || 'the volumes of its image')),
-  ];
+/** What removing these services means, apart from its dangers, which the server lists. */
+function removing(names, services) {
+  const ports = names.flatMap((name) => services.get(name)?.spec.ports ?? []);
+  const numbers = ports.filter(({ published }) => published).map(({ published }) => String(published));
+  const closed = numbers.length > 1 ? `ports ${list(numbers)} are` : `port ${numbers[0]} is`;
   return [
-    deleted.length > 0 && `The data in ${list(deleted)} is deleted after seven days.`,
-    kept.length > 0 && `The ${kept.length > 1 ? 'volumes' : 'volume'} ${list(kept)} ${is(kept)} kept.`,
-    ports.length > 0 && `The published ${ports.length > 1 ? 'ports' : 'port'} ${list(ports)} ${is(ports)} closed.`,
+    numbers.length > 0 && `The published ${closed} closed.`,
     dependents(names, services),
-    'For seven days, a rollback can undo this.',
+    'Named volumes are kept. For seven days, a rollback can undo this.',
   ];
 }
 
 /** How the replicas of a service are replaced. */
 function replacing({ spec: { update = {} } = {}, replacement = {} }, wanted) {
   if (wanted > 1) {
-    return `Its ${number(wanted)} replicas are replaced ${
-      update.parallelism > 1 ? `${update.parallelism} at a time` : 'one after the other'
-    }.`;
+    const pace = update.parallelism > 1 ? `${update.parallelism} at a time` : 'one after the other';
+    return `Its ${number(wanted)} replicas are replaced ${pace}.`;
   }
   if (replacement.order === 'start-first') return 'A new replica starts before the old one stops.';
-  return `Its only replica stops before the new one starts${
-    replacement.why_stops_first ? `, because ${replacement.why_stops_first}` : ''
-  }.`;
+  const why = replacement.why_stops_first ? `, because ${replacement.why_stops_first}` : '';
+  return `Its only replica stops before the new one starts${why}.`;
 }
 
-/** Turns a function that makes a question into one that opens it. It can ask the server first, so that what it names is true. */
+/** Turns a function that makes a question into one that opens it. The function may ask the server first. */
 export const opener = (app) => (make) => async (...given) => {
   try {
     app.set({ question: await make(...given) });
@@ -68,15 +58,28 @@ export function questionsFor(app) {
   const { actions, cluster } = app;
   const wantedOf = (name) => app.now.services.get(name)?.wanted ?? 0;
   const service = (name) => ask(`/clusters/${cluster}/services/${encodeURIComponent(name)}`);
-  const opens = opener(app), hostOf = (node) => app.hosts.ofNode(node);
-  const scalingDangers = async (name, replicas) => {
-    if (replicas < 2 || !(await service(name).catch(() => null))?.spec.volumes?.length) return []; // without a leader, the request itself says so
-    const { dangers = [] } = await ask(`/clusters/${cluster}/plan`, {
-      method: 'POST',
-      body: { service: { name, patch: { replicas } } },
-    });
-    return dangers.map(({ sentence }) => sentence);
+  const opens = opener(app);
+  const hostOf = (node) => app.hosts.ofNode(node);
+  const removalWarnings = async (kind, name) => {
+    return sentencesOf(await ask(`/clusters/${cluster}/${kind}/${encodeURIComponent(name)}/removal`));
   };
+  const patchWarnings = async (name, patch) => {
+    try {
+      return sentencesOf(
+        await ask(`/clusters/${cluster}/plan`, { method: 'POST', body: { service: { name, patch } } }),
+      );
+    } catch (error) {
+      if (error.status < 500) return []; // The change is refused, too, and says why.
+      throw error;
+    }
+  };
+  /** Sends the request for a patch at once, unless the server finds a danger. */
+  const askIfDangerous = opens(async (name, patch, { title, confirm, request }) => {
+    const warnings = await patchWarnings(name, patch);
+    if (warnings.length) return { title, warnings, confirm, requests: [request] };
+    app.run(request);
+    return null;
+  });
   const hostField = (nodes, value = nodes[0]) => ({
     label: app.isSimulated ? 'Node' : 'Host',
     options: nodes.map((node) => [node, hostOf(node)]),
@@ -84,14 +87,13 @@ export function questionsFor(app) {
   });
   return {
     remove: opens(async (name) => {
-      const services = await allServices(cluster),
-        { stack } = app.now.services.get(name) ?? {},
-        wanted = wantedOf(name);
-      const lines = [...lost([name], services), stack && `The next deployment of stack ${stack} creates it again.`];
-      const title = `Remove ${name}${wanted ? ` with ${plural(wanted, 'replica')}` : ''}?`;
+      const services = await allServices(cluster);
+      const { stack } = app.now.services.get(name) ?? {};
+      const replicas = wantedOf(name) ? ` with ${plural(wantedOf(name), 'replica')}` : '';
       return {
-        title,
-        lines,
+        title: `Remove ${name}${replicas}?`,
+        warnings: await removalWarnings('services', name),
+        lines: [...removing([name], services), stack && `The next deployment of stack ${stack} creates it again.`],
         confirm: `Remove ${name}`,
         isDanger: true,
         requests: [actions.remove(name)],
@@ -99,12 +101,13 @@ export function questionsFor(app) {
       };
     }),
     removeStack: opens(async (stack) => {
-      const services = await allServices(cluster),
-        names = [...app.now.services.values()].filter((one) => one.stack === stack).map(({ name }) => name);
+      const services = await allServices(cluster);
+      const names = [...app.now.services.values()].filter((member) => member.stack === stack).map(({ name }) => name);
       const replicas = names.reduce((sum, name) => sum + wantedOf(name), 0);
       return {
         title: `Remove stack ${stack} with ${plural(names.length, 'service')} and ${plural(replicas, 'replica')}?`,
-        lines: [`${list(names)} will stop.`, ...lost(names, services)],
+        warnings: await removalWarnings('stacks', stack),
+        lines: [`${list(names)} will stop.`, ...removing(names, services)],
         confirm: `Remove ${stack}`,
         isDanger: true,
         requests: [actions.removeStack(stack)],
@@ -113,52 +116,39 @@ export function questionsFor(app) {
     }),
     rollBackStack: opens((stack, release) => stackRollback(app, stack, release)),
     rollBack: opens((name) => serviceRollback(app, name)),
-    /** Only asks if the server finds a danger. */
-    scale: opens(async (name, replicas) => {
-      const request = actions.scale(name, replicas), lines = await scalingDangers(name, replicas);
-      if (lines.length) {
-        return {
-          title: `Scale ${name} to ${plural(replicas, 'replica')}?`,
-          lines,
-          confirm: 'Scale anyway',
-          isDanger: true,
-          requests: [request],
-        };
-      }
-      app.run(request);
-      return null;
-    }),
+    scale: (name, replicas) => {
+      const title = `Scale ${name} to ${plural(replicas, 'replica')}?`;
+      const request = actions.scale(name, replicas);
+      return askIfDangerous(name, { replicas }, { title, confirm: 'Scale anyway', request });
+    },
     restart: opens(async (names) => {
       const services = await allServices(cluster);
-      const lines = names.map((name) =>
-        `${names.length > 1 ? `${name}: ` : ''}${replacing(services.get(name) ?? {}, wantedOf(name))}`
-      );
+      const lines = names.map((name) => {
+        const sentence = replacing(services.get(name) ?? {}, wantedOf(name));
+        return names.length > 1 ? `${name}: ${sentence}` : sentence;
+      });
       return { title: `Restart ${list(names)}?`, lines, confirm: 'Restart', requests: names.map(actions.restart) };
     }),
-    replaceRun: opens(async (name) => (
-      {
-        title: `Replace the run of ${name}?`,
-        lines: ['The run that is in progress stops, and a new one starts.'],
-        confirm: 'Replace',
-        requests: [actions.restart(name)],
-      }
-    )),
-    restartReplica: opens(async (name, slot) => (
-      {
-        title: `Restart ${name}.${slot}?`,
-        lines: ['This replica stops, and a new one takes its place.'],
-        confirm: 'Restart',
-        requests: [actions.restartReplica(name, slot)],
-      }
-    )),
+    replaceRun: opens((name) => ({
+      title: `Replace the run of ${name}?`,
+      lines: ['The run that is in progress stops, and a new one starts.'],
+      confirm: 'Replace',
+      requests: [actions.restart(name)],
+    })),
+    restartReplica: opens((name, slot) => ({
+      title: `Restart ${name}.${slot}?`,
+      lines: ['This replica stops, and a new one takes its place.'],
+      confirm: 'Restart',
+      requests: [actions.restartReplica(name, slot)],
+    })),
     stop: opens(async (name) => {
-      const services = await allServices(cluster), { mode, domains = [] } = services.get(name) ?? {};
+      const services = await allServices(cluster);
+      const { mode, domains = [] } = services.get(name) ?? {};
+      const stays = mode === 'cron' ? 'It does not run' : 'Its replicas stay stopped';
+      const sites = domains.map(({ url }) => url.replace('https://', ''));
       const lines = [
-        `${
-          mode === 'cron' ? 'It does not run' : 'Its replicas stay stopped'
-        } until you start or deploy it again. Its settings and volumes are kept.`,
-        domains.length > 0 &&
-        `Visitors of ${list(domains.map(({ url }) => url.replace('https://', '')))} get an error meanwhile.`,
+        `${stays} until you start or deploy it again. Its settings and volumes are kept.`,
+        sites.length > 0 && `Visitors of ${list(sites)} get an error meanwhile.`,
         dependents([name], services),
       ];
       return { title: `Stop ${name}?`, lines, confirm: `Stop ${name}`, isDanger: true, requests: [actions.stop(name)] };
@@ -188,57 +178,62 @@ export function questionsFor(app) {
       isDanger: true,
       requestsFor: (node) => [actions.rebuildStandby(name, node, hostOf(node))],
     })),
-    label: opens(async (label) => {
-      const [name, value] = label.split('='), all = [...app.now.nodes.values()].filter(({ labels }) => labels); // a request replaces all labels of a node
-      const requestsFor = (
-        node,
-      ) => [actions.labels(node, hostOf(node), { ...app.now.nodes.get(node).labels, [name]: value }, label)];
+    label: opens((label) => {
+      const [name, value] = label.split('=');
+      const nodes = [...app.now.nodes.values()].filter(({ labels }) => labels).map((node) => node.name);
+      const requestsFor = (node) => {
+        const labels = { ...app.now.nodes.get(node).labels, [name]: value }; // A request replaces all of them.
+        return [actions.labels(node, hostOf(node), labels, label)];
+      };
       return {
         title: `Where should the label ${label} be added?`,
         lines: ['The waiting replicas can then run there.'],
-        fields: [hostField(all.map((one) => one.name))],
+        fields: [hostField(nodes)],
         confirm: 'Add the label',
         requestsFor,
       };
     }),
     useVolume: opens(async (volume, node) => {
-      const path = `/clusters/${cluster}/volumes/${encodeURIComponent(volume)}`, { copies } = await ask(path);
-      const options = [
-        ...new Set([...copies.flatMap(({ nodes }) => nodes), ...(app.now.nodes.has(node) ? [node] : [])]),
-      ];
+      const path = `/clusters/${cluster}/volumes/${encodeURIComponent(volume)}`;
+      const { copies } = await ask(path);
+      const holders = copies.flatMap(({ nodes }) => nodes);
+      const options = [...new Set(app.now.nodes.has(node) ? [...holders, node] : holders)];
       const choices = await Promise.all(options.map((option) => ask(`${path}/nodes/${encodeURIComponent(option)}`)));
-      const dangersOf = (chosen) => choices[options.indexOf(chosen)]?.dangers ?? [];
+      const warningsFor = (chosen) => sentencesOf(choices[options.indexOf(chosen)] ?? {});
       return {
         title: `Which data should ${volume} continue with?`,
-        linesFor: (chosen) => [
-          ...dangersOf(chosen).map(({ sentence }) => app.hosts.inText(sentence)),
-          'The data on other hosts is kept.',
-        ],
+        warningsFor,
+        lines: ['The data on other hosts is kept.'],
         fields: [hostField(options, options.includes(node) ? node : options[0])],
         confirm: 'Use this data',
-        isDangerFor: (chosen) => dangersOf(chosen).length > 0,
-        requestsFor: (chosen) => [actions.useVolume(volume, chosen, hostOf(chosen), dangersOf(chosen).length > 0)],
+        requestsFor: (chosen) => [actions.useVolume(volume, chosen, hostOf(chosen), warningsFor(chosen).length > 0)],
       };
     }),
     update: opens(async (name) => {
-      const shown = await service(name),
-        { spec } = shown,
-        what = spec.image ? 'image' : 'command',
-        value = spec.image || lineOf(spec.command ?? []);
+      const shown = await service(name);
+      const { image, command = [] } = shown.spec;
+      const patchFor = (text) => image ? { image: text.trim() } : { command: words(text) };
+      const submit = (text) => {
+        const patch = patchFor(text);
+        const request = actions.change(name, patch);
+        return askIfDangerous(name, patch, { title: `Update ${name}?`, confirm: 'Update anyway', request });
+      };
       return {
         title: `Update ${name}`,
         lines: [replacing(shown, wantedOf(name))],
-        fields: [{ label: spec.image ? 'Image' : 'Command', value }],
+        fields: [image ? { label: 'Image', value: image } : { label: 'Command', value: lineOf(command) }],
         confirm: 'Update',
-        requestsFor: (text) => [actions.change(name, { [what]: spec.image ? text.trim() : words(text) })],
+        requestsFor: (text) => [actions.change(name, patchFor(text))],
+        submit,
       };
     }),
     change: opens(async (name, patch) => {
-      const { spec } = await service(name),
-        fields = Object.fromEntries(Object.keys(patch).map((key) => [key, spec[key]]));
+      const { spec } = await service(name);
+      const before = Object.fromEntries(Object.keys(patch).map((key) => [key, spec[key]]));
       return {
         title: `Change ${name}?`,
-        lines: difference(fields, patch),
+        warnings: await patchWarnings(name, patch),
+        lines: difference(before, patch),
         isCode: true,
         confirm: `Change ${name}`,
         requests: [actions.change(name, patch)],
@@ -247,82 +242,70 @@ export function questionsFor(app) {
   };
 }
 
-/** The question that is open, as a dialog. `linesFor`, `isDangerFor` and `requestsFor` get the values of its fields. An option is
- *  a value, or [value, text]. */
-export function questionView({ run, set, ui, cluster, whyNot }) {
-  if (!ui.question) return null;
-  const { title, fields = [], confirm, isDangerFor, isCode, linesFor, requestsFor, leads } = ui.question,
-    values = fields.map(({ value }) => value);
-  const isDanger = isDangerFor?.(...values) ?? ui.question.isDanger;
-  const lines = linesFor?.(...values) ?? ui.question.lines, requests = requestsFor?.(...values) ?? ui.question.requests;
+/** A field of a question. An option is a value, or [value, text]. */
+function fieldView({ label, value, options }, onChange) {
+  const optionView = (option) => {
+    const [optionValue, text = optionValue] = [option].flat();
+    return h('option', { value: optionValue, selected: optionValue === value }, text);
+  };
+  const typing = { value, autocomplete: 'off', spellcheck: false, required: true, oninput: onChange };
+  const control = options
+    ? h('select', { 'aria-label': label, onchange: onChange }, options.map(optionView))
+    : h('input', { 'aria-label': label, ...typing });
+  return h('label', null, label, control);
+}
+
+/**
+ * The question that is open, as a dialog. `linesFor`, `warningsFor` and `requestsFor` get the values of its fields.
+ * So does `submit`, if the question does something else than sending its requests.
+ */
+export function questionView({ run, set, ui, cluster, hosts, whyNot }) {
+  const { question } = ui;
+  if (!question) return null;
+  const { title, fields = [], confirm, isCode, leads } = question;
+  const values = fields.map(({ value }) => value);
+  const lines = question.linesFor?.(...values) ?? question.lines ?? [];
+  const warnings = question.warningsFor?.(...values) ?? question.warnings ?? [];
+  const requests = question.requestsFor?.(...values) ?? question.requests;
+  const isDanger = question.isDanger || warnings.length > 0;
   const refusal = requests.map(whyNot).find(Boolean);
-  const choose = (i) => (event) =>
-    set({ question: { ...ui.question, fields: fields.with(i, { ...fields[i], value: event.target.value }) } });
-  const option = (chosen, [value, text = value]) => h('option', { value, selected: value === chosen }, text);
-  const close = () => {
-    document.getElementById('ask').close();
-    set({ question: null });
-  }; // closing gives the focus back
-  const submit = async (event) => {
+
+  const changeField = (index) => (event) => {
+    const changed = { ...fields[index], value: event.target.value };
+    set({ question: { ...question, fields: fields.with(index, changed) } });
+  };
+  const close = (event) => {
     event.preventDefault();
-    close();
+    document.getElementById('ask').close(); // This gives the focus back.
+    set({ question: null });
+  };
+  const submit = async (event) => {
+    close(event);
+    if (question.submit) return question.submit(...values);
     let isDone = true;
     for (const request of requests) isDone &&= await run(request);
     if (isDone && leads && ui.service && ui.view === leads) location.hash = `${cluster}/${leads}`;
   };
-  const cancel = (event) => {
-    event.preventDefault();
-    close();
-  };
-  return h(
-    'dialog',
-    {
-      key: 'question',
-      id: 'ask',
-      class: 'ask',
-      'aria-labelledby': 'question',
-      onmake: (node) => node.showModal(),
-      oncancel: cancel,
-    },
-    h(
-      'form',
-      { onsubmit: submit },
-      h('h2', { id: 'question' }, title),
-      fields.map((field, i) =>
-        h(
-          'label',
-          null,
-          field.label,
-          field.options
-            ? h(
-              'select',
-              { 'aria-label': field.label, onchange: choose(i) },
-              field.options.map((one) => option(field.value, [one].flat())),
-            )
-            : h('input', {
-              'aria-label': field.label,
-              value: field.value,
-              autocomplete: 'off',
-              spellcheck: false,
-              required: true,
-              oninput: choose(i),
-            }),
-        )
-      ),
-      h('ul', { class: isCode ? 'changes' : '' }, lines.filter(Boolean).map((line) => h('li', null, line))),
-      refusal && h('p', { key: 'refusal', class: 'soft' }, `Not allowed here: ${refusal}.`),
-      h(
-        'details',
-        { open: Boolean(refusal) },
-        h('summary', null, 'As a command'),
-        h('code', null, requests.map(curl).join('\n')),
-      ),
-      h(
-        'div',
-        { class: 'confirm' },
-        h('button', { type: 'button', onclick: close, autofocus: true }, 'Cancel'),
-        h('button', { class: isDanger ? 'primary danger' : 'primary', disabled: Boolean(refusal) }, confirm),
-      ),
-    ),
+
+  const paragraphs = warnings.map((sentence) => h('p', null, hosts.inText(sentence)));
+  const items = lines.filter(Boolean).map((line) => h('li', null, line));
+  const command = h('code', null, requests.map(curl).join('\n'));
+  const buttons = [
+    h('button', { type: 'button', onclick: close, autofocus: true }, 'Cancel'),
+    h('button', { class: isDanger ? 'primary danger' : 'primary', disabled: Boolean(refusal) }, confirm),
+  ];
+  const form = h(
+    'form',
+    { onsubmit: submit },
+    h('h2', { id: 'question' }, title),
+    fields.map((field, index) => fieldView(field, changeField(index))),
+    paragraphs.length > 0 && h('div', { key: 'dangers', role: 'alert', class: 'dangers' }, paragraphs),
+    items.length > 0 && h('ul', { key: 'lines', class: isCode ? 'changes' : '' }, items),
+    refusal && h('p', { key: 'refusal', class: 'soft' }, `Not allowed here: ${refusal}.`),
+    h('details', { key: 'command', open: Boolean(refusal) }, h('summary', null, 'As a command'), command),
+    h('div', { key: 'buttons', class: 'confirm' }, buttons),
   );
+  // One question can lead to another, whose dialog has to open anew.
+  const attributes = { key: `question ${title}`, id: 'ask', class: 'ask', 'aria-labelledby': 'question' };
+  return h('dialog', { ...attributes, onmake: (node) => node.showModal(), oncancel: close }, form);
 }

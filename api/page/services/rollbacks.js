@@ -1,4 +1,4 @@
-// The questions before a rollback. The server chooses where it goes, and says what that changes.
+// The questions before a rollback. The server chooses where it goes, and says what that changes and endangers.
 
 import { groupChanges, outcomeOf, restoreAdvice } from '../base/release_words.js';
 import { ask } from '../base/rest.js';
@@ -13,7 +13,8 @@ function bodyFor(plan, release = plan.continues ? plan.release : 0) {
   return plan.risks ? { confirm: true } : undefined;
 }
 
-function linesOf(plan, stack) {
+function changesOf(plan, stack) {
+  if (plan.continues) return ['This continues the rollback that has not succeeded yet.'];
   const named = (names = [], what) => Object.fromEntries(names.map((name) => [name, what]));
   const changes = {
     ...named(plan.changed, 'changed back'),
@@ -21,66 +22,75 @@ function linesOf(plan, stack) {
     ...named(plan.restored, 'brought back'),
     ...named(plan.removed, 'removed'),
   };
-  return plan.continues ? ['This continues the rollback that has not succeeded yet.'] : groupChanges(changes, stack);
+  return groupChanges(changes, stack);
+}
+
+/** The sentences of a plan's dangers are also among its risks, if they need a confirmation. */
+function warningsOf({ risks = [], dangers = [] }) {
+  const sentences = dangers.map(({ sentence }) => sentence);
+  return [...new Set([...risks, ...sentences])];
 }
 
 /** Without a `release`, the stack returns to the newest one that worked. */
 export async function stackRollback({ actions, cluster }, stack, release) {
-  const plan = await ask(
-    `/clusters/${cluster}/stacks/${encodeURIComponent(stack)}/rollback${release ? `?to_release=${release}` : ''}`,
-  );
-  const { risks = [], dangers = [], kept = [], expired = [] } = plan,
-    lines = linesOf(plan, stack),
-    target = plan.release ? `release ${plan.release}` : 'its previous deployment';
-  if (!lines.length) throw new Error([`Stack ${stack} already runs ${target}.`, ...plan.remarks ?? []].join(' '));
+  const query = release ? `?to_release=${release}` : '';
+  const plan = await ask(`/clusters/${cluster}/stacks/${encodeURIComponent(stack)}/rollback${query}`);
+  const { remarks = [], kept = [], expired = [] } = plan;
+  const changes = changesOf(plan, stack);
+  const target = plan.release ? `release ${plan.release}` : 'its previous deployment';
+  if (!changes.length) throw new Error([`Stack ${stack} already runs ${target}.`, ...remarks].join(' '));
+  const warnings = warningsOf(plan);
   return {
     title: `Roll stack ${stack} back to ${target}?`,
+    warnings,
     lines: [
-      ...lines,
-      ...plan.remarks ?? [],
-      ...risks,
-      ...dangers.map(({ sentence }) => sentence),
+      ...changes,
+      ...remarks,
       ...kept.map((name) => `${name} stays as it is, because no earlier version of it has worked.`),
       ...expired.map((name) => `${name} cannot return, because it was removed more than seven days ago.`),
       'The data in volumes is not rolled back. Domains keep their passwords and address lists.',
       ...restoreAdvice(plan),
     ],
-    confirm: `Roll back ${stack}${risks.length ? ' anyway' : ''}`,
-    isDanger: risks.length > 0,
+    confirm: warnings.length ? `Roll back ${stack} anyway` : `Roll back ${stack}`,
     requests: [actions.rollBackStack(stack, plan.version, bodyFor(plan, release))],
   };
 }
 
+function labelOf(service, { version, release, since, outcome }) {
+  const parts = [
+    service.stack && release ? `release ${release}` : `v${version}`,
+    since != null && `deployed ${age(since)} ago`,
+    outcome && outcomeOf(outcome).word,
+  ];
+  return parts.filter(Boolean).join(', ');
+}
+
 /** Proposes the server's choice, and offers the other versions with their outcomes. */
 export async function serviceRollback({ actions, cluster }, name) {
-  const path = `/clusters/${cluster}/services/${encodeURIComponent(name)}`, service = await ask(path);
+  const path = `/clusters/${cluster}/services/${encodeURIComponent(name)}`;
+  const service = await ask(path);
   // While a host has an older version of Raftyard, the server knows no outcomes, and cannot say what it will choose.
-  const plan = service.outcome ? await ask(`${path}/rollback`) : { changed: [name] };
-  const versions = versionsOf(service).slice(1),
-    chosen = versions.find(({ version }) => version === plan.returns_to?.[name]?.version);
-  const others = versions.filter((version) =>
-    version !== chosen && version.isOwn && version.release !== service.release
-  );
-  const label = ({ version, release, since, outcome }) =>
-    [
-      service.stack && release ? `release ${release}` : `v${version}`,
-      since != null && `deployed ${age(since)} ago`,
-      outcome && outcomeOf(outcome).word,
-    ].filter(Boolean).join(', ');
-  const options = [
-    [CHOSEN, chosen ? label(chosen) : 'the last one that worked'],
-    ...others.map((other) => [String(other.version), label(other)]),
-  ];
+  const askPlan = async (query) => service.outcome ? await ask(`${path}/rollback${query}`) : { changed: [name] };
+  const plan = await askPlan('');
+  const versions = versionsOf(service).slice(1);
+  const chosen = versions.find(({ version }) => version === plan.returns_to?.[name]?.version);
+  const others = versions.filter((other) => other !== chosen && other.isOwn && other.release !== service.release);
+
+  const choices = new Map([[CHOSEN, { version: chosen, plan, body: bodyFor(plan) }]]);
+  for (const other of others) {
+    const otherPlan = await askPlan(`?to_version=${other.version}`);
+    const body = { to_version: other.version, ...(otherPlan.risks && { confirm: true }) };
+    choices.set(String(other.version), { version: other, plan: otherPlan, body });
+  }
+  const options = [...choices].map(([value, { version }]) => {
+    return [value, version ? labelOf(service, version) : 'the last one that worked'];
+  });
   const linesFor = (value) => {
-    const version = value === CHOSEN ? chosen : others.find((other) => other.version === Number(value));
-    const lines = version
-      ? difference(service.spec, version.spec, ['replicas', 'force_update'])
-      : linesOf(plan, service.stack);
-    return [
-      version && imageChange(service, version),
-      ...lines,
-      ...(value === CHOSEN ? [...plan.remarks ?? [], ...plan.risks ?? [], ...restoreAdvice(plan)] : []),
-    ];
+    const { version, plan } = choices.get(value);
+    const changes = version
+      ? [imageChange(service, version), ...difference(service.spec, version.spec, ['replicas', 'force_update'])]
+      : changesOf(plan, service.stack);
+    return [...changes, ...plan.remarks ?? [], ...restoreAdvice(plan)];
   };
   return {
     title: `Roll ${name} back?`,
@@ -88,8 +98,7 @@ export async function serviceRollback({ actions, cluster }, name) {
     isCode: true,
     confirm: `Roll back ${name}`,
     linesFor,
-    requestsFor: (value) => [
-      actions.rollBack(name, service.version, value === CHOSEN ? bodyFor(plan) : { to_version: Number(value) }),
-    ],
+    warningsFor: (value) => warningsOf(choices.get(value).plan),
+    requestsFor: (value) => [actions.rollBack(name, service.version, choices.get(value).body)],
   };
 }

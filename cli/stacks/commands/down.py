@@ -24,6 +24,7 @@ from ...client.older_services import has_anonymous_data
 from ...errors import Failed
 from ...output.printing import Answer
 from ...wrapping import echo_wrapped
+from ..dangers import confirm_removal
 from ..lifecycle import MAX_OVERTIME_S
 from ..options import with_project
 from ..questions import require_consent
@@ -59,6 +60,9 @@ def down(client: Client, sources: Sources, name: str, deletes_volumes: bool, is_
     if deletes_volumes:
         _remove_with_volumes(client, engine, stack, volumes, is_agreed=is_agreed)
         return
+    # As under Compose, `down` asks nothing where it keeps all data. On its own host, placeholders do that.
+    if not (is_agreed or (engine and engine.host.is_alone)):
+        confirm_removal(client, [f"stacks/{name}"], name, only_deletions=True)
     remove_stack(client, engine, stack, hands_over=True)
     containers = engine.list_compose_containers(name) if engine else []
     placeholders = [container.name for container in containers if container.is_placeholder]

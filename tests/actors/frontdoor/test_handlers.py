@@ -19,6 +19,8 @@ def test_every_request_has_exactly_one_handler():
     wanted = [kind for kind in declared if issubclass(kind, requests.Request)]
     passed_on = [kind for kind in wanted if issubclass(kind, requests.CommandRequest)]
     passed_on.remove(requests.RollBackService)  # Its command is chosen first.
+    passed_on.remove(requests.RemoveService)  # The answers to these two list dangers.
+    passed_on.remove(requests.RemoveStack)
 
     with CheckedYard() as yard:
         marked = [kind for part in yard.front()._parts.all for kind in part.handlers()]
@@ -29,7 +31,7 @@ def test_every_request_has_exactly_one_handler():
 
 def test_workers_cannot_ask_the_questions_whose_answers_contain_secrets():
     refused = KINDS.keys() ^ worker_limits._QUESTIONS
-    not_needed = {"dangers", "releases", "stack-rollback"}
+    not_needed = {"dangers", "releases", "service-rollback", "stack-rollback"}
     with_secrets = {"certificates", "cluster-backups", "copy", "dns-zone", "logins", "notifying", "secrets", "tokens"}
     assert refused == with_secrets | {"rollback"} | not_needed
 

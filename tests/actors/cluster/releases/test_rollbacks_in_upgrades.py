@@ -41,3 +41,15 @@ def test_old_and_new_hosts_roll_back_and_the_last_upgrade_keeps_the_target():
         assert hosts.containers() == before
         assert hosts.ask("b", r.DescribeReleases(stack="shop"))["rollback_to"] == 1
         hosts.change_to("web:1", "c", rollback)
+
+
+def test_older_rules_also_ask_before_a_database_gets_an_older_image():
+    with QuickHosts(1, rules=17, has_engines=True) as hosts:
+        for image in ("postgres:15", "postgres:16"):
+            services = {"db": {"image": image, "volumes": ["/var/lib/postgresql/data"]}}
+            hosts.ask("a", r.ChangeStack(stack="shop", body={"services": services}))
+            hosts.run(8)
+        for request in (r.RollBackStack(stack="shop"), r.RollBackService(service="shop_db")):
+            with pytest.raises(Conflict, match="older image"):
+                hosts.ask("a", request)
+        assert hosts.ask("a", r.RollBackService(service="shop_db", confirm=True))["spec"]["image"] == "postgres:15"
