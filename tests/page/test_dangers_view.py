@@ -72,6 +72,7 @@ def test_removing_a_service_names_the_volume_of_its_image(visit, pictures):
         page.close()
 
 
+@pytest.mark.release("long-tests")
 def test_an_update_and_each_rollback_ask_about_an_older_database(visit, pictures):
     with served_simulation() as served:
         for image in ("postgres:15", "postgres:16", "postgres:17"):

@@ -121,7 +121,7 @@ def _describe_older_image(name: str, spec: ServiceSpec, newer: ServiceSpec) -> D
     images = f" ({spec.image} after {newer.image})" if has_names else ""
     sentence = (
         f"{name} gets an older image than the one that has used its data{images}. "
-        "The data is not rolled back, so that image may fail to read it, or damage it."
+        "It may fail to read that data, or damage it."
     )
     kind = "older-database" if _is_database(spec) or _is_database(newer) else "older-program"
     return Danger(kind=kind, service=name, sentence=sentence)

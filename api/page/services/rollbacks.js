@@ -77,11 +77,13 @@ export async function serviceRollback({ actions, cluster }, name) {
   const others = versions.filter((other) => other !== chosen && other.isOwn && other.release !== service.release);
 
   const choices = new Map([[CHOSEN, { version: chosen, plan, body: bodyFor(plan) }]]);
-  for (const other of others) {
-    const otherPlan = await askPlan(`?to_version=${other.version}`);
-    const body = { to_version: other.version, ...(otherPlan.risks && { confirm: true }) };
-    choices.set(String(other.version), { version: other, plan: otherPlan, body });
-  }
+  // If a version cannot return, its rollback says why.
+  const askOtherPlan = ({ version }) => askPlan(`?to_version=${version}`).catch(() => ({}));
+  const otherPlans = await Promise.all(others.map(askOtherPlan));
+  others.forEach((other, index) => {
+    const body = { to_version: other.version, ...(otherPlans[index].risks && { confirm: true }) };
+    choices.set(String(other.version), { version: other, plan: otherPlans[index], body });
+  });
   const options = [...choices].map(([value, { version }]) => {
     return [value, version ? labelOf(service, version) : 'the last one that worked'];
   });

@@ -88,6 +88,7 @@ def test_a_plain_rollback_needs_confirm_exactly_for_grave_dangers(sim, history):
     assert kinds_of(sim.ask(r.RollBackStack(stack="shop", confirm="!" in kinds), "roll back")) == kinds
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("target", [{}, {"to_version": 1}, {"to_release": 1}], ids=str)
 @pytest.mark.parametrize("history", ["database", "moved data", "port", "password"])
 def test_the_rollback_of_one_service_has_the_same_dangers(sim, history, target):
