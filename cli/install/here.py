@@ -14,11 +14,10 @@ from raftyard.server.settings import Settings
 from ..client.installed_server import installed_client
 from .compose_program import provide_compose
 from .dependencies import Consent, provide_dependencies
-from .engine_check import wait_for_engine
 from .firewall import active_firewall, ports_to_open
 from .first_start import accept, found_cluster
 from .listening import check_listening
-from .machine import ANSWER_S, create_user, start_service, wait_until_joined
+from .machine import ANSWER_S, create_user, start_service, wait_for_engine, wait_until_joined
 from .program import install_program, remove_unused_programs
 from .rollback import rollback_on_failure
 from .settings_file import cipher_of, write_settings

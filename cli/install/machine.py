@@ -13,10 +13,13 @@ from string import Template
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.portable.machine import IS_LINUX
+from raftyard.actors.problems.kinds import problem
+from raftyard.actors.responses import ProblemView
 from raftyard.actors.runtimes.updated_code import find_replaced_code
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
 from raftyard.actors.storage.installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
 from raftyard.api.calling.polling import poll, wait_until
+from raftyard.api.client import Client
 
 from ..client.installed_server import installed_client
 from ..errors import Failed
@@ -28,6 +31,8 @@ SYSTEMD = Path("/run/systemd/system")
 START_S = 600.0
 """Long enough for a very slow machine. A server that fails is noticed at once."""
 JOINED_S = 120.0
+ENGINE_S = 30.0
+"""An engine that was just installed may still be starting."""
 ANSWER_S = 30.0
 MAX_ERROR_LINES = 12
 _SERVICE = UNIT.name
@@ -169,3 +174,29 @@ def _has_joined() -> bool:
         hosts = installed_client(ANSWER_S).ask("GET", "hosts")["results"]
         return any(host["is_here"] and host["nodes"] for host in hosts)
     return False
+
+
+def wait_for_engine(client: Client, within_s: float = ENGINE_S) -> None:
+    """Wait until this host's server reaches its container engine. Raises Failed if it does not in time."""
+    outage = None
+    for outage in poll(lambda: _find_outage(client), within_s):
+        if outage is None:
+            return
+    reason = outage["reason"] if outage else ""
+    raise Failed(
+        f"the server is installed and runs, but cannot use its container engine. {reason}\n"
+        "Repair the engine, and the server continues by itself. To check, run: sudo raftyard status"
+    )
+
+
+def _find_outage(client: Client) -> ProblemView | None:
+    """Find the problem of this host's engine. Other hosts' engines do not concern this installation."""
+    problems: list[ProblemView] = client.ask("GET", "health")["problems"]
+    outages = [found for found in problems if found["kind"] == "engine-away"]
+    if not outages:
+        return None
+    machines = client.ask("GET", "machines")["results"]
+    addresses = [machine["address"] for machine in machines if machine["is_here"]]
+    # Problems only name their host if the cluster has several.
+    subjects = [problem("engine-away", engine="", part="container", host=host)["about"] for host in ("", *addresses)]
+    return next((outage for outage in outages if outage.get("about") in subjects), None)

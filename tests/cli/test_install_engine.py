@@ -8,7 +8,7 @@ import pytest
 from raftyard.actors.problems.engines import problem_of_engine
 from raftyard.cli.errors import Failed
 from raftyard.cli.install import dependencies
-from raftyard.cli.install.engine_check import wait_for_engine
+from raftyard.cli.install.machine import wait_for_engine
 
 pytestmark = pytest.mark.slow
 
