@@ -42,7 +42,7 @@ def _compare_sides(sides: Sides) -> Iterator[Danger]:
         if old.spec.pre_start_of:
             continue  # It has nothing of its own to lose.
         # Removals and rollbacks name the services that they remove anyway.
-        if old.name not in sides.after and sides.proposal.action == "deployment":
+        if old.name in sides.proposal.removes and sides.proposal.action == "deployment":
             yield old.danger("service-removed", f"The service {old.name} is removed.")
         successor = sides.find_successor(old)
         yield from DataComparison(sides, old, successor).list_dangers()

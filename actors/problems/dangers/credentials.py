@@ -29,11 +29,11 @@ def compare_credentials(sides: Sides, old: Former, successor: str) -> Iterator[D
         return
     before, after = _list_credentials(old.spec), _list_credentials(spec)
     changed = [key for key in before | after if before.get(key) != after.get(key)]
-    remaining = {value for values in after.values() for value in values}
+    remaining = {value for key, values in after.items() if _is_guard(key) for value in values}
     removed = [
         key
         for key in changed
-        if len(after.get(key, ())) < len(before.get(key, ())) and key[0].partition(".")[0] not in _NO_GUARDS
+        if len(after.get(key, ())) < len(before.get(key, ())) and _is_guard(key)
         if not remaining.issuperset(before[key])  # Otherwise it has moved, for example into a secret.
     ]
     if removed:
@@ -45,12 +45,16 @@ def compare_credentials(sides: Sides, old: Former, successor: str) -> Iterator[D
         yield old.danger("older-credential", sentence)
 
 
+def _is_guard(key: tuple[str, ...]) -> bool:
+    return key[0].partition(".")[0] not in _NO_GUARDS
+
+
 def list_default_credentials(sides: Sides) -> Iterator[Danger]:
     """List the credentials that had a value of their own, and get a default from the file, also after `down`."""
     defaults = sides.proposal.defaults
     if not defaults:
         return
-    for old in (*sides.list_changed(), *sides.list_returning()):
+    for old in sides.list_changed():
         successor = sides.find_successor(old)
         if not successor or _select_fields(old.spec) == _select_fields(sides.after[successor]):
             continue

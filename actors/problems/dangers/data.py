@@ -68,6 +68,8 @@ class DataComparison:
     def _compare_mount(self, mount: Mount, new: Mount | None) -> Iterator[Danger]:
         sides, old = self._sides, self._old
         volume, place = name_of(mount, sides.stack), self._describe_mount(mount)
+        if old.name not in sides.before and not sides.has_data(volume):
+            return  # It has been deleted since the service was removed.
         had_backups = any(backup.volume == mount.source for backup in old.spec.backups)
         # Whoever removes a service knows that its volumes are no longer used, and they are kept.
         if volume not in sides.mounted_after and sides.proposal.action != "removal":

@@ -24,6 +24,11 @@ class Past:
         self._history = self._timeline or state.release_history(subject_of("", service)) or ReleaseHistory()
         self._services = self._timeline.services if self._timeline else {}
 
+    def list_names(self) -> list[str]:
+        """List the services that have versions, including those that were removed."""
+        recorded = [name for name, versions in self._history.versions.items() if versions]
+        return [*dict.fromkeys([*recorded, *self._services])]
+
     def list_versions(self, name: str) -> tuple[Version, ...]:
         """List the versions of a service, oldest first. Under older log rules, only the current one is known."""
         if name in self._history.versions:

@@ -41,30 +41,43 @@ def _find_newer_writer(sides: Sides, name: str, spec: ServiceSpec) -> Version | 
     proposal, old = sides.proposal, sides.before.get(name)
     if not spec.image:
         return None
-    if old is not None and not proposal.is_rollback and _name_build(old.spec) == _name_build(spec):
+    service = sides.state.service_table().find(name)
+    # While a service is leaving its stack, a successor may have opened its data.
+    continues = service is not None and service.departure is None
+    if old is not None and continues and not proposal.is_rollback and _name_build(old.spec) == _name_build(spec):
         return None
     # A service that returns may find its anonymous volumes again.
     has_volumes = old is None or old.has_volumes
     wanted = Version(id=0, release=0, spec=spec, image=proposal.images.get(name, ""), has_volumes=has_volumes)
     volumes = _list_volumes(sides, name, wanted)
-    writers = [name]
     if old is None:
         volumes = {volume for volume in volumes if sides.has_data(volume)}
-        writers += sorted(proposal.removes)  # It may be one of them under another name.
     if not volumes:
         return None
     versions = sides.past.list_versions(name)
-    if old is not None and versions and _is_same_image(versions[-1], wanted):
+    if continues and versions and _is_same_image(versions[-1], wanted):
         return None
-    for writer in writers:
-        for version in reversed(sides.past.list_started(writer)):
-            if volumes.isdisjoint(_list_volumes(sides, writer, version)):
-                continue
-            if _is_same_image(version, wanted):
-                break
-            if _is_older(wanted, version, versions if writer == name else (), is_rollback=proposal.is_rollback):
-                return version
+    for writer, version in reversed(_list_writers(sides, name, spec)):
+        if volumes.isdisjoint(_list_volumes(sides, writer, version)):
+            continue
+        if _is_same_image(version, wanted):
+            return None
+        if _is_older(wanted, version, versions if writer == name else (), is_rollback=proposal.is_rollback):
+            return version
     return None
+
+
+def _list_writers(sides: Sides, name: str, spec: ServiceSpec) -> list[tuple[str, Version]]:
+    """List the started versions of a service, also those under what may have been its other names, oldest first."""
+    writers = [(name, version) for version in sides.past.list_started(name)]
+    for other in sides.past.list_names():
+        if other in sides.after:
+            continue
+        is_replaced = name not in sides.before and other in sides.proposal.removes
+        started = sides.past.list_started(other)
+        if is_replaced or any(name_image(version.spec.image) == name_image(spec.image) for version in started):
+            writers += [(other, version) for version in started]
+    return sorted(writers, key=lambda writer: writer[1].release)
 
 
 def _list_volumes(sides: Sides, name: str, version: Version) -> set[str]:

@@ -63,19 +63,23 @@ class Sides:
         return Past(self.state, self.stack, self.proposal.service)
 
     def list_changed(self) -> Iterator[Former]:
-        """List the services that are changed or removed. One that a rollback brings back counts as it was last."""
+        """List the services that are changed or removed. One that returns counts as it was last."""
         proposal = self.proposal
         for name, old in self.before.items():
             if name in proposal.specs or name in proposal.removes:
                 yield old
-        if proposal.is_rollback:
-            yield from self.list_returning()
+        if not self.before.keys() >= proposal.specs.keys():
+            yield from self._list_returning()
 
-    def list_returning(self) -> Iterator[Former]:
-        """List the removed services that the change brings back, as they were last."""
-        for name in self.proposal.specs:
-            if name not in self.before and (versions := self.past.list_versions(name)):
-                yield Former(name, versions[-1].spec, versions[-1].has_volumes)
+    def _list_returning(self) -> Iterator[Former]:
+        """List the removed services that the change brings back, also under new names, as after `down`."""
+        for name in self.past.list_names():
+            if name in self.before:
+                continue
+            last = self.past.list_versions(name)[-1]
+            old = Former(name, last.spec, last.has_volumes)
+            if name in self.proposal.specs or (self.past.is_in_newest_release(name) and self.find_successor(old)):
+                yield old
 
     def find_successor(self, old: Former) -> str:
         """Name the service that continues the work of this one: itself, or a new one with its image. Empty if none."""

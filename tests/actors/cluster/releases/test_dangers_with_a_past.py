@@ -1,0 +1,78 @@
+"""Dangers that only show in what a stack has had before, which the operator's campaign has found."""
+
+from __future__ import annotations
+
+import pytest
+
+from raftyard.actors import requests as r
+from raftyard.actors.scenarios import Simulation
+
+pytestmark = pytest.mark.slow
+
+PASSWORD = {"environment": {"POSTGRES_PASSWORD": "hunter1"}}
+
+
+def db(image="postgres:15", volume="data", name="db", **keys):
+    return {name: {"image": image, "volumes": [f"{volume}:/var/lib/postgresql/data"], **keys}}
+
+
+def site(name="web", **guards):
+    return {name: {"image": "web:1", "x-raftyard": {"domains": [{"name": "shop.test", **guards}]}}}
+
+
+def write(services):
+    return {"services": services, "volumes": {"data": None, "other": None}}
+
+
+def deploy(sim, services):
+    sim.ask(r.ChangeStack(stack="shop", body=write(services)), "deploy")
+    sim.wait(1)
+
+
+def plan(sim, services):
+    answer = sim.ask(r.DescribePlan(body={"stack": {"name": "shop", "document": write(services)}}), "plan")
+    return " ".join(danger["kind"] for danger in answer.get("dangers", ()))
+
+
+@pytest.fixture
+def sim():
+    with Simulation(hosts=1, always=()) as sim:
+        yield sim
+
+
+def test_a_deployment_after_down_is_compared_with_what_the_stack_was(sim):
+    guarded = site(allow=["192.0.2.7"])
+    deploy(sim, db(**PASSWORD) | guarded)
+    sim.undeploy("shop", within="1m")
+
+    assert plan(sim, db(**PASSWORD) | guarded) == ""
+    assert plan(sim, guarded) == ""
+    assert plan(sim, site()) == plan(sim, site("app")) == "guard-removed"
+    assert plan(sim, db()) == plan(sim, db(name="pg")) == "credential-removed"
+    assert plan(sim, db(volume="other", **PASSWORD)) == "data-left starts-empty"
+    assert plan(sim, db("postgres:14", name="pg", **PASSWORD)) == "older-database"
+
+    sim.wait(3)  # Until its container is gone.
+    sim.ask(r.RemoveVolume(volume="shop_data", node="node_0", accept_loss=True), "remove the volume")
+    assert plan(sim, db(volume="other", **PASSWORD)) == ""
+
+
+def test_a_password_that_only_the_health_check_still_has_is_removed(sim):
+    check = {"healthcheck": {"test": "psql postgres://postgres:hunter1@localhost"}}
+    deploy(sim, db(**PASSWORD, **check))
+
+    assert plan(sim, db(**check)) == "credential-removed"
+
+
+def test_a_leaving_database_does_not_return_unasked_to_files_that_its_successor_has_opened(sim):
+    deploy(sim, db())
+    sim.wait(6)
+    deploy(
+        sim,
+        db("postgres:16", name="pg", healthcheck={"test": "true"}, **{"x-raftyard": {"simulate": {"start_s": 600}}}),
+    )
+    sim.wait(2)
+
+    assert "older-database" in plan(sim, db())
+    rollback = sim.ask(r.DescribeStackRollback(stack="shop"), "plan")
+    assert [danger["kind"] for danger in rollback["dangers"] if "needs_confirm" in danger] == ["older-database"]
