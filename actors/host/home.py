@@ -56,17 +56,17 @@ class Home:
         is_distributed = spec.founding or len(dict.fromkeys(hosts_of.values())) > 1
         self._life = str(spec.founding or spec.version) if is_distributed else ""
         self.first_voters = tuple(first_voters(hosts_of))
-        """The names of those that vote at first."""
+        """The names of the nodes that vote when the cluster starts."""
         self._voters = tuple([member_id(name, self._life) for name in self.first_voters])
         self.starts = 0
         """The number of program starts with this data."""
         self.base = base
-        """The port of the program, from which those of the nodes were derived."""
+        """The server's port, from which the nodes' ports were derived."""
         self._folder = folder
         self._disks = disks
         self._host_disk = host_disk
         self._made: dict[str, None] = {}
-        # Only those that begin here: a later node may have the name of one that has left another host.
+        # Only the nodes that begin here: a later node may have the name of one that has left another host.
         self._first = [node.name for node in here if spec.cluster not in hosts.begun]
         self._host = hosts.me
         self.cuts: dict[tuple[str, str], bool] = {}
@@ -84,8 +84,8 @@ class Home:
         self.told_index = 0
         """The events up to this log entry are in the event log."""
         self.term = 0
-        """That of the last leader that decided which nodes and clusters there are. What one of an earlier term says
-        may lack some of them, and their data must not be deleted."""
+        """The term of the last leader that decided which nodes and clusters exist. The view of an earlier leader may
+        lack some of them, whose data must not be deleted."""
         self._is_destroyed = False
         self.has_been_led = False
         """Whether there was ever a leader. Before that, nothing can have been acknowledged."""
@@ -105,7 +105,7 @@ class Home:
 
     @staticmethod
     def found(folder: ClusterFolder, host: str | None = None, port: int | None = None) -> Home:
-        """The data in a folder. `host` and `port` are those of the program now, and those of its nodes are adjusted.
+        """Open the data in a folder, and adjust the nodes' addresses to the server's current `host` and `port`.
 
         Raises StorageBroken, StorageDamaged.
         """
@@ -139,7 +139,7 @@ class Home:
         return home
 
     def _move(self, host: str | None, port: int | None) -> None:
-        """Ports keep their distance from that of the program."""
+        """Move the nodes to the server's new address. Their ports keep their distance from the server's port."""
         if host is None or port is None or self.base is None:
             return
         by, self.base = port - self.base, port
@@ -288,7 +288,7 @@ class Home:
         return self._folder is not None
 
     def save_term(self) -> None:
-        """Before clusters begin that only leaders from this term on know."""
+        """Store the term before starting clusters that earlier leaders do not know."""
         with suppress(StorageBroken):
             self._write()
 
@@ -299,7 +299,7 @@ class Home:
             self._write()
 
     def save_usage(self, usage: SavedUsage) -> None:
-        """What services used over the last day. It may be lost."""
+        """Store what services used over the last day. Losing it does no harm."""
         self.usage = usage
         if self._folder is not None and not self._is_destroyed:
             self._folder.note("usage", usage)

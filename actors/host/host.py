@@ -115,7 +115,7 @@ class ClusterSettings(msgspec.Struct, frozen=True, kw_only=True):
 class HostCluster:
     """From a front door to the Host when it starts and none of its nodes run. `home` belongs to the Host from now on.
 
-    `incarnation` is that of the front door. This message contains an object instead of a value and never leaves the
+    `incarnation` identifies the front door. This message contains an object instead of a value and never leaves the
     process, so it is not a `Message`, which can be encoded.
     """
 
@@ -148,7 +148,7 @@ class _Hosted:
         self.elsewhere: tuple[NodeSpec, ...] = ()
         """The cluster's nodes on other hosts."""
         self.ref = 0
-        """Of the newest request of the front door."""
+        """Identifies the front door's newest request."""
 
 
 class Host(Actor):
@@ -337,7 +337,7 @@ class Host(Actor):
         send_reliably(self.context, cluster_actor(hosted.cluster), NodesRun(ref=wanted.ref))
 
     def _place(self, hosted: _Hosted, here: tuple[NodeSpec, ...], elsewhere: tuple[NodeSpec, ...]) -> None:
-        """Where messages to the cluster's nodes go. Links to nodes that have left other hosts go, too."""
+        """Record which host has each node, and end the links to nodes that have left other hosts."""
         if not hosted.hosts.me:
             return
         hosted.hosts.place(hosted.cluster, here, elsewhere)

@@ -44,7 +44,7 @@ def _list() -> None:
     found = _found()
     echo_table(
         ("INSTALLATION", "DATA DIRECTORY", "REPLICA", "RUNS AS", "STATE"),
-        [(one.home, _data(one), one.name, one.kind, one.state) for one in found],
+        [(replica.home, _data(replica), replica.name, replica.kind, replica.state) for replica in found],
     )
 
 
@@ -59,33 +59,33 @@ def _remove(installations: tuple[str, ...], is_all: bool, is_sure: bool) -> None
     """
     if bool(installations) == is_all:
         raise click.UsageError("name an installation, or use --all")
-    found = [one for one in _found() if is_all or _is_meant(one, installations)]
+    found = [replica for replica in _found() if is_all or _is_meant(replica, installations)]
     if not found:
         with _nobody_serves(installations):
             _end_unused(installations, keep_volumes=True)
             _end_proxies(installations)
         click.echo("no replicas found")
         return
-    for one in found:
-        click.echo(f"{one.kind} {one.name} of {_data(one)}")
+    for replica in found:
+        click.echo(f"{replica.kind} {replica.name} of {_data(replica)}")
     if not is_sure:
         click.confirm(f"Stop and remove {counted(len(found), 'replica')}?", abort=True)
-    folders = tuple(dict.fromkeys(_data(one) for one in found))
+    folders = tuple(dict.fromkeys(_data(replica) for replica in found))
     with _nobody_serves(folders):
         _end(found)
-        _mention_pools(one.home for one in found if one.kind == "container")
+        _mention_pools(replica.home for replica in found if replica.kind == "container")
         _end_proxies(folders)
     click.echo(f"removed {counted(len(found), 'replica')}")
 
 
-def _data(one: Leftover) -> str:
+def _data(replica: Leftover) -> str:
     """The data directory. A server without one keeps its replicas in a temporary directory."""
-    folder = Path(one.folder)
+    folder = Path(replica.folder)
     return str(folder.parent if folder.name == RUNTIMES else folder)
 
 
-def _is_meant(one: Leftover, installations: Sequence[str]) -> bool:
-    return any(name == one.home or os.path.realpath(name) == _data(one) for name in installations)
+def _is_meant(replica: Leftover, installations: Sequence[str]) -> bool:
+    return any(name == replica.home or os.path.realpath(name) == _data(replica) for name in installations)
 
 
 def _found() -> tuple[Leftover, ...]:
@@ -111,7 +111,7 @@ def end_replicas(data: Path, *, keep_volumes: bool) -> None:
     """Stop and remove all replicas of an installation, and close its ports. Raises Failed."""
     folder = os.path.realpath(data)
     with _nobody_serves([folder]):
-        _end([one for one in _found() if _data(one) == folder], keep_volumes=keep_volumes)
+        _end([replica for replica in _found() if _data(replica) == folder], keep_volumes=keep_volumes)
         _end_unused([folder], keep_volumes=keep_volumes)
         _end_proxies([folder])
 
@@ -121,8 +121,8 @@ def _end(found: Sequence[Leftover], *, keep_volumes: bool = False) -> None:
     from raftyard.actors.runtimes.leftovers import remove_containers, remove_processes
 
     try:
-        remove_processes([one for one in found if one.kind == "process"])
-        if (api := _engine()) and (containers := [one for one in found if one.kind == "container"]):
+        remove_processes([replica for replica in found if replica.kind == "process"])
+        if (api := _engine()) and (containers := [replica for replica in found if replica.kind == "container"]):
             remove_containers(api, containers, keep_volumes=keep_volumes)
     except (EngineAway, EngineRefused) as error:
         raise Failed(str(error)) from None

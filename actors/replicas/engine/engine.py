@@ -148,8 +148,8 @@ class Engine(Actor):
         return not self._volumes.storage.full_disks
 
     def _create_parts(self) -> None:
-        """Create the parts, and give each of them only what it uses. Parts call the runtime through `calls`. Those that
-        get `runtime` hand it to actors with threads of their own, or use members that do not block."""
+        """Create the parts, and give each of them only what it uses. Parts call the runtime through `calls`. A part
+        that gets `runtime` hands it to an actor with its own thread, or only uses members that do not block."""
         context, kind, runtime = self.context, self.kind, self.runtime
         table, calls = self.table, self.calls
         refresh, report = self.refresh, self.report
@@ -248,7 +248,7 @@ class Engine(Actor):
             self._listening.listed,
             self._evidence.listed,
             self._reports.listed,
-            self._images.listed,  # Images for later versions are pulled after those that replicas wait for.
+            self._images.listed,  # Images that replicas wait for are pulled before the images of later versions.
             self._ports.listed,
             self._cleanup.listed,  # It waits for all calls and pulls that the steps above have begun.
             self._volumes.listed,
@@ -297,8 +297,13 @@ class Engine(Actor):
             "running": len(self.table.running),
             "calls": self.calls.count("call"),
             "pulls": len(self._images.pulls.list_images()),
-            "state": "away" if self.table.away else "ready" if self._is_known else "starting",
+            "state": self._describe_state(),
         }
+
+    def _describe_state(self) -> str:
+        if self.table.away:
+            return "away"
+        return "ready" if self._is_known else "starting"
 
     # -- what should run -------------------------------------------------------------------------------------
 

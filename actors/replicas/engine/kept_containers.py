@@ -1,8 +1,8 @@
 """Keeps containers that have ended for the next task in their slot, in stacks that are like Compose's.
 
 A kept container is hidden from `reconcile` until that task arrives. It then appears as the task's own, complete and not
-started yet, so its start passes the same checks as that of a new one. Whatever this program stops itself is removed,
-unless it does so for a restart.
+started yet, so it passes the same checks as a new container. A container that this program stops is removed, unless it
+is stopped for a restart.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class KeptContainers:
     def reassign(
         self, replicas: tuple[ObservedReplica, ...], busy: Collection[ReplicaKey], *, has_compose_stacks: bool
     ) -> list[ObservedReplica]:
-        """Return the engine's list with kept containers as those of their next tasks, or without them. `busy`: the
+        """Return the engine's list, in which each kept container belongs to its next task, or is hidden. `busy`: the
         tasks that had a call in progress while the list was read."""
         wanted, kept_slots = self._table.wanted, self._list_kept_slots()
         if not (kept_slots or self._kept or self._resuming or has_compose_stacks):

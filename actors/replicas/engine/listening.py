@@ -1,4 +1,4 @@
-"""Follows whether running replicas listen on their published TCP ports, and on those that the user's Traefik uses.
+"""Follows whether running replicas listen on their published TCP ports, and on the ports that the user's Traefik uses.
 
 A replica is checked from its start until it does, and again whenever the proxy could not connect to one of its service.
 Without a health check, the new replicas of a service with a canary only get clients once they listen.
@@ -33,7 +33,7 @@ _MIN_PAUSE_S, _PAUSE_SHARE = 0.05, 0.05
 MAX_START_S = 120.0
 """How long a replica is awaited."""
 MAX_OTHER_PORTS_S = 30.0
-"""The same once it listens on some of its ports, or only on 127.0.0.1."""
+"""How long a replica is still awaited once it listens on some of its ports, or only on 127.0.0.1."""
 
 
 class _CheckPorts(Message, frozen=True, kw_only=True, gc=False):
@@ -239,7 +239,8 @@ class ListeningReplicas:
         def done(result: CallResult[PortCheck]) -> None:
             now_ns, before = self._context.now_ns(), watched.last_check
             is_early = now_ns - watched.began_ns < ns_from_s(_EARLY_S)
-            watched.is_checking, watched.due_ns = False, now_ns + ns_from_s(_SOON_S if is_early else _LATER_S)
+            watched.is_checking = False
+            watched.due_ns = now_ns + ns_from_s(_SOON_S if is_early else _LATER_S)
             if result.problem:
                 return
             watched.last_check, watched.is_known = result.value, True

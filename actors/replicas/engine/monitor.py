@@ -129,7 +129,9 @@ class ReplicaMonitor:
         ended_pauses = self._pauses(replica.key).ended
 
         def done(result: CallResult[str]) -> None:
-            problem = None if result.problem == "away" else result.reason if result.problem else result.value
+            problem: str | None = result.reason if result.problem else result.value
+            if result.problem == "away":
+                problem = None  # The check has not run.
             if problem and self._pauses(replica.key).begun > ended_pauses:
                 problem = None  # A replica that is paused for a backup cannot answer.
             if problem:

@@ -1,4 +1,4 @@
-"""Gives containers the names that users know them by: their `container_name`, or that of Compose, `shop-web-1`.
+"""Gives containers the names that users know them by: their `container_name`, or Compose's name, `shop-web-1`.
 
 A runtime only gives a new container its name if that is free. Nothing but this part takes a name from a container.
 """
@@ -80,7 +80,7 @@ class ContainerNames:
             rename()
 
     def _take_name(self, holder: str, name: str, then: Callable[[], None]) -> None:
-        """Rename a container as Compose does with those that it replaces."""
+        """Rename a container, as Compose does before it replaces one."""
         self._calls.run(Runtime.rename, holder, f"{holder[:12]}_{name}", lane="call", then=lambda _: then())
 
 

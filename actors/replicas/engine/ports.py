@@ -159,7 +159,8 @@ class EnginePorts:
         return current if is_ready and is_running and not self._table.is_lost else None
 
     def _emit(self, port: PortStatus) -> None:
-        context, kind = self._context, "port-failed" if port.problem else "port-open"
+        context = self._context
+        kind = "port-failed" if port.problem else "port-open"
         cluster = port.cluster.partition(":")[0]
         context.emit(kind, cluster=cluster, service=port.service, port=port.number, reason=port.problem)
         if port.problem:

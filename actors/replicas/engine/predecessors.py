@@ -34,10 +34,10 @@ class Predecessors:
         self._running: dict[Slot, list[ReplicaKey]] = {}
         self._members: list[Slot] = []
         self.with_bindings: list[ObservedReplica] = []
-        """Those for which the engine has bound ports."""
+        """The running replicas for which the engine has bound ports."""
 
     def listed(self, listing: Listing) -> None:
-        """Note which slots have running replicas, including those of nodes whose assignments are not known."""
+        """Note which slots have running replicas, even on nodes whose assignments are not known."""
         self._running, self._members = {}, []
         self.with_bindings = []
         for replica in listing.reassigned:

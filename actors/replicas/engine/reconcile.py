@@ -1,4 +1,4 @@
-"""Compares the replicas that should run with those that an engine has, and determines the next calls.
+"""Compares the desired replicas with an engine's list, and determines the next calls.
 
 Only the list of the engine counts. Earlier calls are not remembered, so a program that was killed at any moment
 continues from the engine's state. Replicas are found by their labels, a second one is prevented by the name, and

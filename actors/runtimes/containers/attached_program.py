@@ -58,7 +58,7 @@ class AttachedConnection:
         self._socket.sendall(data)
 
     def recv_into(self, buffer: memoryview) -> int:
-        """As that of a socket."""
+        """Read into the buffer, like `socket.recv_into`."""
         while not self._left:
             read = self._socket.recv(_HEAD.size - len(self._head))
             if not read:

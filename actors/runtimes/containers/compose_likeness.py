@@ -90,8 +90,10 @@ def find_unlinked_networks(rows: Iterable[Mapping[str, Any]], wanted: DesiredRep
     """Find the networks with a replica that has no link to this service, usually because it is older. If the engine
     knew the service's name there, that replica would get a container's address, which does not survive an update.
     A service with data accepts that, because backup scripts have to find it."""
+    if not wanted.like_compose or written_mounts(wanted.spec):
+        return frozenset()
     found: set[str] = set()
-    for row in rows if wanted.like_compose and not written_mounts(wanted.spec) else ():
+    for row in rows:
         labels = row["Labels"]
         if wanted.service not in (labels.get(f"{LABEL}service", wanted.service), *labels.get(LINKED, "").split()):
             found.update(row["NetworkSettings"]["Networks"])

@@ -61,11 +61,11 @@ class EngineDisks:
             with self._api.client() as client:
                 found = client.df()
                 containers = client.containers(all=True)[:_MOST_LOGS]
-                logs = [client.inspect_container(one["Id"]).get("LogPath") or "" for one in containers]
+                logs = [client.inspect_container(row["Id"]).get("LogPath") or "" for row in containers]
         except EngineFailure:
             return ()  # A container was removed in the meantime.
         volumes = [(volume.get("UsageData") or {}).get("Size") or 0 for volume in found.get("Volumes") or ()]
-        written = [one.get("SizeRw") or 0 for one in found.get("Containers") or ()]
+        written = [row.get("SizeRw") or 0 for row in found.get("Containers") or ()]
         # Layers that an image still has are counted there.
         cache = sum(entry.get("Size") or 0 for entry in found.get("BuildCache") or () if not entry.get("Shared"))
         sizes = (

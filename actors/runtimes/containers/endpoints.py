@@ -42,7 +42,7 @@ def _aliases_of_compose(wanted: DesiredReplica, network: Network) -> list[str]:
 
 def slot_names(service: str, stack: str, slot: int, number: int) -> list[str]:
     """List the names of the replica in a slot: `web-1`, `shop_web-1`, and `shop-web-1` as in Compose. After a
-    start-first update, it can also have those of its container's `number`."""
+    start-first update, it can also have names with its container's `number`."""
     short = service.removeprefix(f"{stack}_") if stack else service
     names = (short, service, f"{stack}-{short}") if stack else (service,)
     return [f"{name}-{suffix}" for suffix in dict.fromkeys((slot, number)) for name in dict.fromkeys(names)]

@@ -40,7 +40,7 @@ def _image() -> bytes:
 
 
 def ensure_image(client: Any) -> None:
-    """Create the image if the engine does not have it. `client` is that of the docker SDK."""
+    """Create the image if the engine does not have it. `client` comes from the docker SDK."""
     if not client.images(name=IMAGE):
         client.import_image_from_data(_image(), IMAGE)  # Podman ignores a separate tag.
 
@@ -57,7 +57,7 @@ def machine_program(
     only to /run and to what is bound without `:ro`.
 
     binds: `SOURCE:TARGET[:ro]`, where SOURCE is a path of this machine or the name of a volume; /data and /raftyard are
-    free for this. network: `none`, or that of the engine's default.
+    free for this. network: `none`, or the name of the engine's default network.
     """
     command, python = list(command), sys.base_prefix
     uses_other = not python.startswith("/usr") and any(python in word for word in command)

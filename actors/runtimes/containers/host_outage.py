@@ -45,7 +45,7 @@ def write_rules(outage: HostOutage, peers: list[Address]) -> str:
     spared = ", ".join(map(str, outage.spared_ports))
 
     def define_set(name: str, kind: str, elements: Iterable[object]) -> str:
-        listed = ", ".join(f"{one} timeout {round(outage.for_s * 1_000)}ms" for one in dict.fromkeys(elements))
+        listed = ", ".join(f"{element} timeout {round(outage.for_s * 1_000)}ms" for element in dict.fromkeys(elements))
         return f"set {name} {{ type {kind}; flags timeout; {f'elements = {{ {listed} }};' if listed else ''} }}"
 
     return f"""

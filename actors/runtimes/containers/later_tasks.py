@@ -1,6 +1,6 @@
 """Stores which task a container belongs to after it was started again, since its labels cannot change.
 
-If the file is lost, such a container counts as that of an old task, and is replaced.
+If the file is lost, such a container seems to belong to an old task, and is replaced.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class LaterTasks:
             self.known = msgspec.json.decode(file.read_bytes(), type=dict[str, LaterTask])
 
     def record(self, id: str, later: LaterTask, existing: Collection[str]) -> None:
-        """Give a container to a task, and forget those that no longer exist. A full disk does not prevent this."""
+        """Give a container to a task, and forget removed containers. A full disk does not prevent this."""
         with self._lock:
             self.known = {other: task for other, task in self.known.items() if other in existing} | {id: later}
             try:

@@ -14,7 +14,7 @@ from ..interface import EngineRefused
 from .client.api import version_numbers
 
 _GPUS_SINCE = (5, 4)
-"""The first version that reads device requests, and only those of the Container Device Interface."""
+"""The first version that reads device requests, and only for the Container Device Interface."""
 
 
 def for_podman(body: dict[str, Any], version: str, *, usual_runtime: str, profiles: Path | None) -> dict[str, Any]:
@@ -43,7 +43,7 @@ def for_podman(body: dict[str, Any], version: str, *, usual_runtime: str, profil
         if not found.get("Hostname"):
             raise EngineRefused("Podman ignores `domainname` without `hostname`: set both, or remove it")
         found["Hostname"] = f"{found['Hostname']}.{domain}"
-    # A name without a value would get that of the engine's own environment.
+    # A name without a value would get its value from the engine's own environment.
     unset = [variable for variable in found.get("Env", ()) if "=" not in variable]
     if unset:
         found["Env"] = [variable for variable in found["Env"] if "=" in variable]

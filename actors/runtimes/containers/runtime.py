@@ -2,8 +2,8 @@
 
 Containers are found by their labels, a second one is prevented by the name, and calls use the engine's ID. A
 container is created with a name that starts with `new-`, receives its files, and is renamed before it is started. A
-container with its final name is therefore complete, and those that a killed program left incomplete can be
-recognised.
+container with its final name is therefore complete, and an incomplete one that a killed program has left
+can be recognised.
 """
 
 from __future__ import annotations

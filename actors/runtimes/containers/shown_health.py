@@ -56,7 +56,8 @@ def show_health(api: EngineApi, id: str, is_healthy: bool) -> None:
     with refusing(api) as client:
         place = _FOLDER if client.inspect_container(id)["HostConfig"].get("ReadonlyRootfs") else "/"
         entry = tarfile.TarInfo(os.path.relpath(f"{_FOLDER}/{_FILE}", place))
-        entry.size, entry.mode = len(program), 0o555 if is_healthy else 0o444
+        entry.size = len(program)
+        entry.mode = 0o555 if is_healthy else 0o444
         buffer = io.BytesIO()
         with tarfile.open(fileobj=buffer, mode="w") as archive:
             archive.addfile(entry, io.BytesIO(program))

@@ -18,20 +18,20 @@ _ANY_PORT = 9
 
 
 def probe_containers(replicas: Sequence[ObservedReplica], *, shares_address: bool) -> dict[str, bool]:
-    """See `Runtime.probe_replicas`. A container's address only answers as long as it runs. If the address is that of
+    """See `Runtime.probe_replicas`. A container's address only answers as long as it runs. If it has the address of
     its machine, as always with `shares_address`, only an open port counts."""
     targets = []
-    for one in replicas:
-        is_own = bool(one.address) and not shares_address and one.address != "127.0.0.1"
-        ports = [port for _, port in one.ports if port]
-        if is_own or (one.address and ports):
-            targets.append((one, ports[0] if ports else _ANY_PORT, is_own))
+    for replica in replicas:
+        is_own = bool(replica.address) and not shares_address and replica.address != "127.0.0.1"
+        ports = [port for _, port in replica.ports if port]
+        if is_own or (replica.address and ports):
+            targets.append((replica, ports[0] if ports else _ANY_PORT, is_own))
     answers = {}
     for first in range(0, len(targets), MAX_SOCKETS):
         batch = targets[first : first + MAX_SOCKETS]
-        results = _connect_all([(one.address, port) for one, port, _ in batch])
-        for (one, _, is_own), result in zip(batch, results, strict=True):
-            answers[one.id] = result == 0 or (is_own and result == errno.ECONNREFUSED)
+        results = _connect_all([(replica.address, port) for replica, port, _ in batch])
+        for (replica, _, is_own), result in zip(batch, results, strict=True):
+            answers[replica.id] = result == 0 or (is_own and result == errno.ECONNREFUSED)
     return answers
 
 

@@ -83,7 +83,7 @@ class StackResources:
                 self._in_use.subtract(names.values())
 
     def list_outdated_networks(self, stack: str, networks: Mapping[str, Network]) -> tuple[str, ...]:
-        """List those of these provided networks that exist with other settings, which an engine never changes."""
+        """Select the provided networks that exist with other settings, which an engine never changes."""
         outdated = []
         for name, network in networks.items():
             found = self._described.get(name)
@@ -131,7 +131,7 @@ class StackResources:
         }
 
     def _make_volumes(self, wanted: DesiredReplica, new: list[str], new_in_pools: tuple[str, ...]) -> tuple[str, ...]:
-        """Adds those that did not exist before to `new`."""
+        """Create the missing volumes, and add their names to `new`."""
         outdated = []
         for mount in wanted.spec.volumes:
             if mount.type != "volume" or not mount.source:

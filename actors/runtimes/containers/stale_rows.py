@@ -13,7 +13,7 @@ Row = Mapping[str, Any]
 
 
 def may_be_stale(row: Row, ended: Container[str]) -> bool:
-    """Check whether a container is worth inspecting. `ended` has the IDs of those whose end was the last event."""
+    """Check whether a container is worth inspecting. `ended` lists the containers whose last event was their end."""
     return row["State"] == "exited" or (row["State"] == "running" and row["Id"] in ended)
 
 

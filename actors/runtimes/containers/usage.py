@@ -96,8 +96,8 @@ def _groups_of(id: str, pid: int) -> dict[str, Path]:
 
 
 def _names_of(id: str, lines: list[str]) -> dict[str, str]:
-    """The container's cgroups, given those of its first process, which may have moved to one below: systemd and
-    `docker:dind` do so."""
+    """Find the container's cgroups from the cgroups of its first process. That process may have moved to a nested
+    cgroup, as systemd and `docker:dind` do."""
     found: dict[str, str] = {}
     for line in lines:
         _, controllers, path = line.split(":", 2)

@@ -35,7 +35,7 @@ def permitted(
     command: str = "",
 ) -> ServiceSpec:
     """The spec with resolved bind mounts, so that no symbolic link leads out of an allowed directory. `socket` is
-    that of the engine. `resolved` has the paths that this process cannot follow. Raises EngineRefused with everything
+    the engine's socket. `resolved` has the paths that this process cannot follow. Raises EngineRefused with everything
     that is refused, and with the setting and the `command` that would allow it."""
     # Each path is resolved once, because what was checked must be what is mounted.
     actual = {mount.source: os.path.realpath(mount.source) for mount in spec.volumes if mount.type == "bind"}

@@ -16,7 +16,7 @@ import msgspec
 from ...interface import EngineRefused
 
 _PORT = 2375
-"""That of the `docker` command if a URL has none, also with TLS."""
+"""The port that the `docker` command uses if a URL has none, also with TLS."""
 _CERTIFICATES = ("ca.pem", "cert.pem", "key.pem")
 _SSH = re.compile(r"ssh://(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d+)?/?", re.ASCII)
 """Nothing in it may begin with a hyphen, which `ssh` would take for an option."""

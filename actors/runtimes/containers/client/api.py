@@ -66,7 +66,7 @@ _TAKEN = ("in use", "already exists", "UNIQUE constraint failed")
 
 
 class EngineFailure(Exception):
-    """An error response of the engine. `status` is that of HTTP."""
+    """An error response of the engine. `status` is its HTTP status."""
 
     def __init__(self, status: int, reason: str) -> None:
         super().__init__(reason)
@@ -151,7 +151,7 @@ class EngineApi:
 
     @contextmanager
     def new_connection(self) -> Iterator[Any]:
-        """The same with a connection of its own, which an engine that is shutting down refuses."""
+        """Yield a client with a new connection, which an engine that is shutting down refuses."""
         with self.client() as usual, closing(open_client(self._address, usual._version)) as client:
             client.is_podman = usual.is_podman
             yield client

@@ -12,7 +12,7 @@ _REPEATS = 2
 
 
 def repeat_failed_read(response: Any, **options: Any) -> Any:
-    """A response hook of requests. `options` are those with which the request was sent."""
+    """A response hook of requests. The request was sent with these `options`."""
     for _ in range(_REPEATS):
         if response.request.method != "GET" or response.status_code != 500:
             break

@@ -25,7 +25,7 @@ def sdk(module: str) -> Any:
 
 
 def open_client(address: EngineAddress, version: str) -> Any:
-    """The client, which connects with its first call. `version` is that of the API."""
+    """Create a client for this `version` of the API. It connects with its first call."""
     from .engine_client import EngineClient
 
     options: dict[str, Any] = {"version": version, "timeout": TIMEOUT_S, "max_pool_size": WORKERS}

@@ -31,7 +31,7 @@ _decoded = msgspec.json.Decoder(tuple[StartCommand, ...]).decode
 
 def hook_labels(options: EngineOptions) -> dict[str, str]:
     """Record the commands in the container, so that they also run after a restart of this program. Empty labels
-    override those of the image, which must not bring privileged commands."""
+    override the labels of the image, which must not bring privileged commands."""
     hooks = {POST_START: options.post_start, PRE_STOP: options.pre_stop}
     return {label: _encoded(commands).decode() if commands else "" for label, commands in hooks.items()}
 

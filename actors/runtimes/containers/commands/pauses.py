@@ -66,8 +66,10 @@ class ContainerPauses:
         """Users and other programs run commands, too. One that is starting has no process yet."""
         for _ in range(_TRIES):
             with suppress(EngineFailure), self._api.client() as client:  # A command may have ended meanwhile.
-                commands = [client.exec_inspect(one) for one in client.inspect_container(id).get("ExecIDs") or ()]
-                if not any(one["Running"] and not one.get("Pid") for one in commands):
+                commands = [
+                    client.exec_inspect(exec_id) for exec_id in client.inspect_container(id).get("ExecIDs") or ()
+                ]
+                if not any(command["Running"] and not command.get("Pid") for command in commands):
                     return
             time.sleep(_AGAIN_S)
         raise EngineConflict("a container cannot be paused, because a command is starting in it")

@@ -48,7 +48,8 @@ class ContainerPools:
         self._program.ask("reserve", pool, data_mib)
 
     def activate(self, pool: str, epoch: int, snapshot: str) -> None:
-        for name in self._program.ask("list_snapshot", pool, snapshot) if snapshot else ():
+        names = self._program.ask("list_snapshot", pool, snapshot) if snapshot else ()
+        for name in names:
             volume = self._pointers.find_volume(name)
             if volume and self._pointers.pool_of(volume) != pool:
                 raise name_taken(name)

@@ -20,8 +20,10 @@ class PoolVolumes:
     def provide_for_replica(self, wanted: DesiredReplica) -> tuple[str, ...]:
         """Make sure that a replica gets the data in pools, and return which of these volumes are new."""
         names = [volume_name(wanted, mount) for mount in wanted.spec.volumes if mount.type == "volume" and mount.source]
+        if not names:
+            return ()
         new: list[str] = []
-        for pool in self._list_pools() if names else ():
+        for pool in self._list_pools():
             is_own = pool == wanted.stack and not self._program.find_obstacle()
             if is_own or not self._glance(pool).volumes.keys().isdisjoint(names):
                 new += [name for name, entry in self._pointers.require(pool, names).volumes.items() if entry.is_new]

@@ -20,7 +20,7 @@ from .registry_access import Login, list_logins
 
 MAX_STALL_S = 60.0
 MAX_SILENT_WORK_S = 1_800.0
-"""The same limit while the engine does not report its progress: Podman's downloads, and the unpacking of layers."""
+"""Replaces MAX_STALL_S while the engine reports no progress: during Podman's downloads, and while it unpacks."""
 
 _logger = logging.getLogger("raftyard")
 
@@ -79,7 +79,7 @@ class Downloads:
         if layers.are_known and (self._api.is_podman or layers.have_arrived):
             return self._now_s() - changed_s >= MAX_SILENT_WORK_S
         if layers.are_known:
-            # Docker downloads three layers at a time, so these may be waiting for those of another image.
+            # Docker downloads three layers at a time, so these may be waiting for another image.
             changed_s = max(changed_s, self._received_s)
         return self._now_s() - changed_s >= MAX_STALL_S
 

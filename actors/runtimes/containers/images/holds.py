@@ -15,7 +15,7 @@ from .engine_calls import remove_image
 from .records import ImageRecords
 
 REPOSITORY = "raftyard-kept"
-"""Not that of the image, because `docker push --all-tags` would publish the hold."""
+"""Not the image's own repository, because `docker push --all-tags` would publish the hold."""
 
 _logger = logging.getLogger("raftyard")
 
@@ -39,7 +39,7 @@ class ImageHolds:
             _logger.warning("image cannot be kept for rollbacks image=%s reason=%s", pinned, error)
 
     def release_others(self, needed: Collection[str]) -> set[str]:
-        """Release the images that are not needed by their ID or pinned name, and return the IDs of those that stay.
+        """Release the images that are not needed by their ID or pinned name, and return the IDs of the others.
         The engine removes an image with its last name, and refuses this while a container uses it."""
         held = set()
         for id, names in self._records.holds().items():

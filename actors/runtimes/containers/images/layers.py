@@ -1,6 +1,6 @@
-"""Leaves the layers out of an image's archive that the engine which loads it has already.
+"""Omits layers from an image's archive if the receiving engine already has them.
 
-Engines identify a layer by its content and that of all layers below it, and do not read the file of one that they have.
+Engines identify a layer by its content together with all layers below it. They skip the file of a layer that they have.
 """
 
 from __future__ import annotations

@@ -79,7 +79,7 @@ def is_in_containerd(image: dict[str, Any]) -> bool:
 def content_of(image: dict[str, Any]) -> str:
     """Equal for images from which equal containers are created.
 
-    This is the ID, except in Docker's containerd image store, where the ID is that of an index. The index also
+    This is the ID, except in Docker's containerd image store, where the ID names an index. The index also
     contains an attestation, which differs with every build.
     """
     id = str(image["Id"])

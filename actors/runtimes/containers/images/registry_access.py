@@ -22,7 +22,7 @@ class Login(NamedTuple):
 
 def list_logins(image: str, logins: Mapping[str, RegistryLogin]) -> Iterator[Login]:
     """Yield the logins to try: the cluster's, the user's on this machine, and then none, because some registries deny
-    even public images to an expired token. Without any, Podman uses that of `podman login`."""
+    even public images to an expired token. Without any, Podman uses what `podman login` has stored."""
     auth = sdk("docker.auth")
     registry, _ = auth.resolve_repository_name(image)
     if (stored := logins.get(registry)) is not None:

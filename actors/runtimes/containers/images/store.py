@@ -49,7 +49,7 @@ from .upload_archives import Descriptor, UploadArchive, find_stored_layers
 
 _Fact = TypeVar("_Fact")
 _COMPARED = 100
-"""So many of the newest images are searched for layers that a copy can leave out."""
+"""How many of the newest images are searched for layers that a copy can leave out."""
 
 
 class Images:
@@ -67,7 +67,7 @@ class Images:
         self._layers: dict[str, tuple[str, ...]] = {}
         """Remembered, because inspecting a hundred images takes seconds."""
         self.logins: Mapping[str, RegistryLogin] = {}
-        """Those of the cluster, by registry."""
+        """The cluster's logins, by registry."""
 
     @property
     def platform(self) -> str:
@@ -377,7 +377,7 @@ class Images:
             raise EngineRefused(f"image {reference}: {failure}") from failure
 
     def prune(self, needed: frozenset[str]) -> None:
-        """Remove the images that this home has pulled, except for these and those of existing containers."""
+        """Remove the images that this home has pulled, unless they are `needed`, or a container uses them."""
         keep = {with_tag(image) for image in needed}
         digests = {image.rpartition("@")[2] for image in keep}
         # Holds go first, so that the engine still refuses to remove the user's name of an image in use.

@@ -89,7 +89,7 @@ def find_stored_layers(archive: IO[bytes], layers: tuple[str, ...]) -> list[Desc
                 stored = [{key: layer[key] for key in ("mediaType", "digest", "size")} for layer in stored]
                 known = ((files.get(_path(config)) or {}).get("rootfs") or {}).get("diff_ids") or ()
                 shared = stored[: len(layers)]
-                if tuple(known[: len(layers)]) == layers and all(_path(one["digest"]) in files for one in shared):
+                if tuple(known[: len(layers)]) == layers and all(_path(layer["digest"]) in files for layer in shared):
                     return shared
     raise EngineRefused("the engine no longer has the files of the other layers", is_gone=True)
 

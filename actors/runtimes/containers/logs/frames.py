@@ -23,8 +23,8 @@ _SECOND = 1_000_000_000
 _PIECE_BYTES = 16 << 10
 """The length of the pieces in which Docker stores a long line."""
 SPARE = 16
-"""How many more lines to read than requested. The beginning of the first ones may be missing: that of a long line is
-before its end, and lines of the other stream can be in between."""
+"""How many more lines to read than requested. The first lines may lack their beginning: a long line is stored in
+parts, and lines of the other stream can be between them."""
 _TIME = re.compile(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+Z ")
 _WHOLE_LINE = re.compile(rb"(.{19})\.(\d{9})Z (.*)\n")
 """Nearly every frame of Docker."""
@@ -62,7 +62,7 @@ def read_logs(
 def stream_logs(
     client: Any, id: str, since_ns: int, *, counts_seconds: bool, has_ended: bool
 ) -> Iterator[list[OutputLine]]:
-    """Yield all lines after that time, a few at once. The arguments are those of `read_logs`."""
+    """Yield all lines after that time, a few at once. For the arguments, see `read_logs`."""
     now_ns = None if has_ended else time.time_ns()
     start_ns = since_ns // _SECOND * _SECOND - 1 if counts_seconds else since_ns
     return join_blocks(_fetch_since(client, id, start_ns), since_ns, now_ns)

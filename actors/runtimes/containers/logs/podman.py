@@ -109,7 +109,7 @@ class PodmanLogs:
 
 
 def _names(file: Path) -> tuple[Path, Path]:
-    """The second name of the current file, and that of the one before."""
+    """Return our own names for the current file and for the previous file."""
     return file.with_name(f"{file.name}.raftyard"), file.with_name(f"{file.name}.raftyard.1")
 
 
@@ -120,10 +120,10 @@ def _mark_of_loss(file: Path) -> Path:
 def _rows(file: Path) -> Iterator[bytes]:
     """The rows of all files, newest first."""
     older = _names(file)[1]
-    for one in (file, older):
+    for path in (file, older):
         with suppress(FileNotFoundError):
             # After the last line break, there is nothing, or a row that is still being written.
-            yield from islice(_backwards(one), 1, None)
+            yield from islice(_backwards(path), 1, None)
 
 
 def _backwards(file: Path) -> Iterator[bytes]:

@@ -19,7 +19,7 @@ _STATED = f"{LABEL}stated"
 
 
 def find_neighbours(api: EngineApi, stack: str, names: tuple[str, ...]) -> dict[str, list[str]]:
-    """List the other projects, and containers without one, in those of these networks that have Docker's addresses."""
+    """List the other projects and separate containers in each of these networks, if it has Docker's addresses."""
     neighbours = {}
     with api.client() as client:
         networks = client.networks(names=[*names])

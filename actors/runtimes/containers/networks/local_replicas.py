@@ -75,8 +75,9 @@ class EngineNames:
     def add(self, row: Row, told: ReplicaNames, successors: Iterable[str]) -> None:
         """Record a running replica. `successors` are the networks that it joined after its start."""
         service = row["Labels"][f"{LABEL}service"]
-        for network in () if told.asks else told.networks.keys() - told.local.keys():
-            self._asking.setdefault(network, []).append(service)
+        if not told.asks:
+            for network in told.networks.keys() - told.local.keys():
+                self._asking.setdefault(network, []).append(service)
         for network in successors:
             self._older.setdefault(network, []).append(service)
         for network in told.aliased:

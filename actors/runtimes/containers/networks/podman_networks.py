@@ -36,7 +36,7 @@ def create_in_podman(
         "internal": internal,
         "ipv6_enabled": enable_ipv6,
         "labels": {**labels, RANGE: next(pool["IPRange"] for pool in pools if ":" not in pool["Subnet"])},
-        # Packets from other networks are dropped, as in those of the compatible API.
+        # Packets from other networks are dropped, as in networks that the compatible API creates.
         "options": {"isolate": "true"} | ({"mtu": options[_MTU]} if _MTU in options else {}),
         "subnets": [_subnet(pool) for pool in pools],
     }

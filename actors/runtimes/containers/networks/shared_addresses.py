@@ -80,16 +80,16 @@ class NetworkPlace(msgspec.Struct, frozen=True, kw_only=True):
             pools = [{"Subnet": str(self.subnet), "IPRange": replicas, "Gateway": self._at(1)}]
         else:
             pools = []
-        for one in subnets:
-            is_shared = one.subnet == self.given
-            # All hosts have the same gateway, since each container uses that of its own host.
-            gateway = one.gateway or (str(self.subnet[1]) if is_shared else "")
-            range = str(_part(one.ip_range or one.subnet, self.me)) if is_shared else one.ip_range
+        for stated in subnets:
+            is_shared = stated.subnet == self.given
+            # All hosts have the same gateway, since each container uses the gateway on its own host.
+            gateway = stated.gateway or (str(self.subnet[1]) if is_shared else "")
+            range = str(_part(stated.ip_range or stated.subnet, self.me)) if is_shared else stated.ip_range
             pool: dict[str, Any] = {
-                "Subnet": one.subnet,
+                "Subnet": stated.subnet,
                 "IPRange": range,
                 "Gateway": gateway,
-                "AuxiliaryAddresses": one.aux_addresses,
+                "AuxiliaryAddresses": stated.aux_addresses,
             }
             pools.append({name: value for name, value in pool.items() if value})
         return {"Driver": "default", "Config": pools}

@@ -1,7 +1,7 @@
-"""Connects the networks of one engine with those of the same name on other hosts.
+"""Connects each network of an engine with the networks of the same name on other hosts.
 
 Each engine has a connector: a container with the program in `connector/`. It is in each network, as replicas are, joins
-all of them to those of the other hosts, answers for names, and forwards the addresses of services to their replicas.
+all of them to the other hosts' networks, answers for names, and forwards the addresses of services to their replicas.
 It continues without this program.
 """
 
@@ -41,10 +41,10 @@ _WIREGUARD_BYTES = 80
 _AGAIN_S = 5.0
 """The time between attempts to start the connector."""
 _REPORT_S = 6.9
-"""The time between questions how it is. The signs of life in its reports have to be younger than a grace period.
-They also show that the engine answers, so that `ContainerList` need not ask it."""
+"""The interval at which the connector is asked for its state. The signs of life in its reports have to be younger
+than a grace period. They also show that the engine answers, so that `ContainerList` need not ask it."""
 _SOON_S = 1.0
-"""The same after a problem, which may only be one of the first moment."""
+"""The interval after a problem, which may be gone a moment later."""
 _RETURNS_S = 15.0
 """The time that the connector of a host gets to be heard again, after the host itself was silent."""
 _WITHDRAWN_S = 0.25
@@ -68,7 +68,7 @@ class SpanningNetworks:
         self._lock = Lock()
         self._joined: dict[str, NetworkPlace] = {}
         self._replicas: dict[str, dict[str, Any]] = {}
-        """Those here by ID, in the format of `programs/connector/replicas.py`."""
+        """The replicas on this host by ID, in the format of `programs/connector/replicas.py`."""
         self._clusters: dict[str, str] = {}
         """The cluster of these replicas, by the number of their network."""
         self._network_ranks: dict[str, Mapping[str, str]] = {}
@@ -138,7 +138,7 @@ class SpanningNetworks:
             self._older.connect(original, name, with_names=name not in self._connector.ports)
 
     def resolvers(self, networks: Mapping[str, Network]) -> dict[str, str]:
-        """Where replicas ask for names, for those of these networks in which the connector can answer."""
+        """Return where replicas ask for names, for each of these networks in which the connector can answer."""
         return {
             name: self._joined[name].connector
             for name, network in networks.items()
@@ -146,7 +146,7 @@ class SpanningNetworks:
         }
 
     def aliased(self, networks: Iterable[str]) -> list[str]:
-        """Those of these networks in which the engine has to know the names of new replicas, too."""
+        """Select the networks in which the engine has to know the names of new replicas, too."""
         return [name for name in networks if self._engine_names.are_needed(name)]
 
     def labels(self, wanted: DesiredReplica) -> dict[str, str]:
@@ -260,7 +260,7 @@ class SpanningNetworks:
     def _repeat(self, *, is_due: bool) -> None:
         """Only the health and the ranks of the replicas, the other hosts, and rarely the MTU may have changed."""
         before = self._replicas, self._network_ranks
-        self._set_replicas({id: one | {"healthy": True} for id, one in self._replicas.items()})
+        self._set_replicas({id: replica | {"healthy": True} for id, replica in self._replicas.items()})
         if self._follow_hosts() or (self._replicas, self._network_ranks) != before or is_due:
             self._write()
 
@@ -274,7 +274,7 @@ class SpanningNetworks:
             names = told.networks | older
             self._is_asked |= told.asks
             engine_names.add(row, told, older)
-            # Compose's stand-ins name all their networks, including those that a takeover has left to Docker.
+            # Compose's stand-ins name all their networks, even if a takeover has left some to Docker.
             is_stand_in = f"{LABEL}home" not in row["Labels"]
             for name in [name for name in names if not is_stand_in or original_name(name) in addresses.known()]:
                 if name not in self._joined and (place := addresses.place_of(original_name(name))) is not None:
@@ -303,11 +303,13 @@ class SpanningNetworks:
         known = routing.service_ranks
         self._network_ranks = {number: known[cluster] for number, cluster in self._clusters.items() if cluster in known}
         before, health, ranks = self._replicas, routing.health, routing.ranks
-        self._replicas = {
-            id: one | {"healthy": health.get(id, one["healthy"])} | ({"rank": ranks.get(id)} if "id" in one else {})
-            for id, one in replicas.items()
-        }
-        if any(one["healthy"] and health.get(id) is False for id, one in before.items()):
+        current = {}
+        for id, replica in replicas.items():
+            current[id] = replica | {"healthy": health.get(id, replica["healthy"])}
+            if "id" in replica:
+                current[id]["rank"] = ranks.get(id)
+        self._replicas = current
+        if any(replica["healthy"] and health.get(id) is False for id, replica in before.items()):
             self._withdrawn_s = time.monotonic()
 
     def follow(self, routing: Routing) -> None:
@@ -334,7 +336,7 @@ class SpanningNetworks:
                 if decode(why, NoFreeAddresses):
                     return why
         networks = [name for name in row["NetworkSettings"]["Networks"] if name in self._joined]
-        services = ", ".join(sorted({one for name in networks for one in self._engine_names.to_restart(name)}))
+        services = ", ".join(sorted({service for name in networks for service in self._engine_names.to_restart(name)}))
         older = services and f"some replicas were started without them. Restart {services}{_RECREATE}"
         why = self._failure or self._report.no_addresses or older
         return why if why and networks and not any(self._problem_of(row, name) for name in networks) else ""
@@ -414,7 +416,7 @@ class SpanningNetworks:
             self._connector.give_up()  # Its successor says which of the other hosts still serve.
         self._problem = self._problem_in(self._report, now_s)
         self.hear_serving(self._report.serving)
-        lacks_server = any(not one.responds for place in self._joined.values() for one in place.others.values())
+        lacks_server = any(not peer.responds for place in self._joined.values() for peer in place.others.values())
         has_fault = self._problem or self._report.no_addresses or self._report.cut_off or self._connector.is_silent
         is_urgent = has_fault or lacks_server or self.faults.current or self._connector.is_report_late
         self._again_s = now_s + (_SOON_S if is_urgent else _REPORT_S)
@@ -476,7 +478,7 @@ class SpanningNetworks:
                 "first_id": FIRST_ID,
                 "hosts": hosts,
                 "networks": networks,
-                "replicas": [one for _, one in sorted(self._replicas.items())],
+                "replicas": [replica for _, replica in sorted(self._replicas.items())],
                 "ranks": self._network_ranks,
             }
         )

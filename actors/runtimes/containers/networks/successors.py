@@ -1,7 +1,7 @@
 """Successors of networks that were created before they could span hosts.
 
 An engine cannot change the addresses of a network. It therefore gets a successor, which exists beside it until the
-last replica there has been replaced. New replicas only join the successor. Those that already run are connected to it,
+last replica there has been replaced. New replicas only join the successor. Running replicas are connected to it,
 too, without a restart: others find them on all hosts, and they find new replicas on their own host.
 """
 
@@ -17,12 +17,12 @@ from .shared_addresses import NetworkPlace
 
 
 def successor_name(network: str, place: NetworkPlace) -> str:
-    """It sorts after that of the network, which therefore stays the way out of containers that are in both."""
+    """Name the successor. It sorts after the network, which therefore stays the default route of containers in both."""
     return f"{network}--{place.subnet.network_address}"
 
 
 class _Endpoint(NamedTuple):
-    """The names of a container in a network, and those that only it knows there."""
+    """The names of a container in a network, and the names that only it resolves there."""
 
     names: list[str]
     links: list[str]

@@ -37,7 +37,7 @@ def find_predecessors(api: EngineApi, wanted: DesiredReplica) -> list[ComposeCon
 
 def find_hostname(api: EngineApi, wanted: DesiredReplica) -> str:
     """Return the host name of the container that a replica takes over from Compose. Empty if there is none."""
-    offers = [one for one in find_predecessors(api, wanted) if one.is_offer and not one.is_placeholder]
+    offers = [found for found in find_predecessors(api, wanted) if found.is_offer and not found.is_placeholder]
     with api.client() as client:
         return str(client.inspect_container(offers[-1].id)["Config"]["Hostname"]) if offers else ""
 

@@ -1,7 +1,7 @@
-"""The anonymous volumes of containers: those that the image declares, and those without a name in the spec.
+"""The anonymous volumes of containers, which the image declares, or the spec mounts without a name.
 
 Every restart and every update is a new container here, so the engine would give it new and empty ones. As with Docker
-Compose, the next replica in the slot gets those of the previous one instead. They are therefore named after the slot,
+Compose, the next replica in the slot gets its predecessor's volumes instead. They are therefore named after the slot,
 and removed once it no longer exists.
 """
 
@@ -72,9 +72,11 @@ class SlotVolumes:
         }
 
     def of_slot(self, cluster: str, service: str, slot: int) -> tuple[str, ...]:
-        """The names of those of a slot."""
+        """List the names of a slot's anonymous volumes."""
         found = map(slot_of, self.list_own())
-        return tuple([one.name for one in found if (one.cluster, one.service, one.slot) == (cluster, service, slot)])
+        return tuple(
+            [data.name for data in found if (data.cluster, data.service, data.slot) == (cluster, service, slot)]
+        )
 
     def at_path(self, cluster: str, service: str, path: str) -> list[str]:
         """Name the volumes that have the files at this path, for all slots of a service."""
@@ -87,7 +89,7 @@ class SlotVolumes:
         return names
 
     def list_own(self) -> list[Mapping[str, object]]:
-        """Those of this home."""
+        """List the anonymous volumes of this home."""
         # Podman 4.3 returns what matches any of several filters, so this only uses one.
         with self._api.client() as client:
             found = client.volumes(filters={"label": [SLOT_LABEL]})["Volumes"] or []
@@ -95,7 +97,7 @@ class SlotVolumes:
         return [volume for volume in volumes_in_effect(found) if volume["Labels"].get(f"{LABEL}home") == self._home]
 
     def unused(self) -> tuple[SlotData, ...]:
-        """Those of this home that no container has."""
+        """List the anonymous volumes of this home that no container has."""
         ours = self.list_own()
         with self._api.client() as client:
             rows = client.containers(all=True) if ours else ()
@@ -117,9 +119,9 @@ class SlotVolumes:
 
 
 def remove_slot_volumes(api: EngineApi, home: str) -> None:
-    """Remove those of an installation that no longer has replicas."""
+    """Remove the anonymous volumes of an installation that no longer has replicas."""
     volumes = SlotVolumes(api, home)
-    volumes.remove([one.name for one in volumes.unused()])
+    volumes.remove([volume.name for volume in volumes.unused()])
 
 
 def name_here(labels: Mapping[str, str], name: str) -> str:

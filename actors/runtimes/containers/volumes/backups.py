@@ -156,4 +156,4 @@ def _users(api: EngineApi, volume: str) -> list[Mapping[str, Any]]:
 def _writes_to(row: Mapping[str, Any], path: str) -> bool:
     """Whether a container can write to this directory of the host, or to one within it."""
     mounts = row.get("Mounts") or ()
-    return any(contains(path, one.get("Source") or "") and one.get("RW") is not False for one in mounts)
+    return any(contains(path, mount.get("Source") or "") and mount.get("RW") is not False for mount in mounts)

@@ -23,7 +23,7 @@ _ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 def named_volumes(
     api: EngineApi, pools: PoolAccess, *, measures: bool, anonymous: Sequence[Mapping[str, Any]] = ()
 ) -> tuple[NamedVolume, ...]:
-    """In the order of their names, without those of plugins, whose data is not on this engine. The `anonymous`
+    """List volumes by name. Plugins' volumes are omitted, because their data is not on this engine. The `anonymous`
     volumes are measured, too."""
     with api.client() as client:
         found = [volume for volume in client.volumes()["Volumes"] or () if _is_named(volume)]

@@ -82,7 +82,7 @@ class ContainerVolumes:
         task = msgspec.structs.replace(task, settings=msgspec.structs.replace(task.settings, to=to))
         with refusing(self._api):
             if task.kind in ("backup", "restore"):
-                task.control.empty = tuple([one for one in task.anonymous if self._is_empty(task.cluster, one)])
+                task.control.empty = tuple([path for path in task.anonymous if self._is_empty(task.cluster, path)])
             return self.backups.run(task)
 
     def _is_empty(self, cluster: str, anonymous: AnonymousPath) -> bool:
