@@ -1,4 +1,4 @@
-"""The Actor base class, from which all actors are derived, in this program and in those that use it."""
+"""The base class of Raftyard's actors, and of the actors that its users write."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Actor(pykka.Actor):
 
     context: Context
     _pykka_actor: pykka.Actor | None = None
-    """The ordinary Pykka actor for which this one stands."""
+    """The ordinary Pykka actor that this actor hosts, if any."""
 
     def __init__(self) -> None:
         """Does nothing and need not be called. The system sets all attributes of the actor after `__init__`.
@@ -75,7 +75,7 @@ class Actor(pykka.Actor):
         return False
 
     def statistics(self) -> dict[str, int | float | str]:
-        """Counters of this actor, in addition to those that the system has for every actor."""
+        """Return this actor's own counters. The system adds the counters that every actor has."""
         return {}
 
     # The rest makes this a pykka.Actor, so that references, proxies and futures work: see pykka_bridge.py.

@@ -55,10 +55,12 @@ class BlockedThreads:
         self._named: set[type] = set()  # only used for membership tests
 
     def has_idle_thread(self) -> bool:
-        return self._queue.empty() and any(one.ident not in self.cells and one.is_alive() for one in self._threads)
+        if not self._queue.empty():
+            return False
+        return any(thread.ident not in self.cells and thread.is_alive() for thread in self._threads)
 
     def look(self, *, is_stalled: bool = False) -> None:
-        """Must be called every PROBE_NS. is_stalled: no thread could run for some time, so no handler is to blame."""
+        """Check for blocked threads, every PROBE_NS. If the whole process `is_stalled`, no handler is to blame."""
         if self.has_idle_thread():
             return  # A probe would only wake it.
         if self._probe is None or self._probe.is_taken:

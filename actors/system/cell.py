@@ -148,12 +148,12 @@ class Cell:
 
     @property
     def refuses(self) -> bool:
-        """Whether the mailbox rejects everything. That of a paused actor accepts messages."""
+        """Whether the mailbox rejects all messages. A paused actor's mailbox still accepts them."""
         return self.state is not State.RUNNING
 
     @property
     def waiting(self) -> int:
-        """The number of messages in the mailbox, including those kept during a pause."""
+        """The number of messages in the mailbox, including the messages that are buffered during a pause."""
         # The mailbox first: a message that is moved in between is counted twice rather than not at all.
         in_mailbox = len(self.mailbox)
         held = self.held

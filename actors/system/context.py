@@ -188,7 +188,7 @@ class Context(ABC):
 
     def after_about_ns(self, delay_ns: int, message: Any) -> Timer:
         """Like `after_ns`, but on the live clock up to a tenth earlier, towards a full second of the wall clock. A
-        timer that repeats every second soon fires together with those of `after_aligned`."""
+        timer that repeats every second soon fires together with the timers of `after_aligned`."""
         return self.after_ns(delay_ns, message)
 
     def continue_with(self, message: Any) -> None:
@@ -258,5 +258,5 @@ class Context(ABC):
 
     @property
     def depth(self) -> int:
-        """The number of waiting messages. A paused actor, which keeps others, does not ask."""
+        """The number of messages in the mailbox. A paused actor buffers more, but cannot call this."""
         return len(self.cell.mailbox)

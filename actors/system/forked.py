@@ -1,4 +1,4 @@
-"""Tells objects when they are in a forked process, which has copies of them, but not their threads."""
+"""Notifies objects after a fork. The new process has copies of them, but not their threads."""
 
 from __future__ import annotations
 
@@ -8,24 +8,24 @@ from weakref import WeakSet
 
 
 class Forkable(Protocol):
-    """An object that has to know. `forked` is called in the new process before anything else runs there, so it may not
-    acquire a lock: a thread that does not exist any more can hold it."""
+    """An object with threads or locks. `forked` is called in the new process before anything else runs there. It must
+    not acquire a lock, because a thread that no longer exists may hold it."""
 
     def forked(self) -> None: ...
 
 
-_told: WeakSet[Forkable] = WeakSet()
+_listeners: WeakSet[Forkable] = WeakSet()
 
 
-def tell_if_forked(one: Forkable) -> None:
-    """Call `one.forked()` in each process that is forked from this one, such as the workers of multiprocessing."""
-    _told.add(one)
+def tell_if_forked(listener: Forkable) -> None:
+    """Call `listener.forked()` in each process that is forked from this one, such as the workers of multiprocessing."""
+    _listeners.add(listener)
 
 
-def _tell() -> None:
-    for one in list(_told):
-        one.forked()
+def _notify_listeners() -> None:
+    for listener in list(_listeners):
+        listener.forked()
 
 
 if hasattr(os, "register_at_fork"):  # Windows cannot fork.
-    os.register_at_fork(after_in_child=_tell)
+    os.register_at_fork(after_in_child=_notify_listeners)

@@ -38,13 +38,13 @@ _ABANDONED_AFTER_S = 2.0
 
 
 class _UrgentQueue(SimpleQueue[Any]):
-    """Cells that have their turn before those in the queue of the shared threads."""
+    """Cells that take their turns ahead of the queue of the shared threads."""
 
     def __init__(self, shared: SimpleQueue[Any]) -> None:
         self._shared = shared
 
     def put(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
-        """Also wake a thread, if all are idle."""
+        """Queue a cell, and wake a thread if all are idle."""
         super().put(item)
         self._shared.put(self)
 
@@ -344,8 +344,8 @@ class Live(System):
             assert cell.runq is not None
             self._dedicated[cell] = self._thread(cell.runq, f"raftyard-{cell.name}")
 
-    def _empty(self, cell: Cell, error: ActorError) -> None:
-        super()._empty(cell, error)
+    def _drop_messages(self, cell: Cell, error: ActorError) -> None:
+        super()._drop_messages(cell, error)
         self.long_work.actor_ended(cell)
 
     def _ended(self, cell: Cell) -> None:
@@ -374,7 +374,7 @@ class Live(System):
         self._own_threads.discard(get_ident())
 
     def _take_urgent(self) -> None:
-        """Only those that wait now, so that the others have their turns as well."""
+        """Run the urgent actors that are waiting now, but no later ones, so that other actors also get turns."""
         for _ in range(self._urgent.qsize()):
             try:
                 cell = self._urgent.get_nowait()
@@ -447,7 +447,7 @@ class _Closing:
     def __init__(self, system: Live, cells: list[Cell]) -> None:
         self.current: Cell | None = None
         self.since = 0.0
-        """When the current one was asked to stop."""
+        """When the current actor was asked to stop."""
         self.done = Event()
         self.stuck = False
         self.ending_threads: list[Thread] = []

@@ -29,7 +29,7 @@ class LongWork:
         self._lock = Lock()
 
     def add(self, piece: Timer) -> None:
-        """Pass this piece to its actor after those that wait."""
+        """Queue a piece of work. Its actor gets it once the earlier pieces are done."""
         with self._lock:
             self._waiting.append(piece)
             if self._current is not None:
@@ -38,7 +38,7 @@ class LongWork:
         self._start(following)
 
     def ended(self, piece: Timer) -> None:
-        """The piece was handled or dropped. Does nothing if others no longer wait for it."""
+        """Begin the next piece after this one was handled or dropped, unless the next has already begun."""
         with self._lock:
             if piece is not self._current:
                 return
@@ -46,13 +46,13 @@ class LongWork:
         self._start(following)
 
     def actor_ended(self, cell: Cell) -> None:
-        """The messages to this incarnation were dropped."""
+        """Stop waiting for an incarnation whose messages were dropped."""
         current = self._current
         if current is not None and current.cell is cell:
             self.ended(current)
 
     def look(self) -> None:
-        """Must be called from time to time, in case a handler is blocked."""
+        """Begin the next piece if the current handler seems blocked. Must be called from time to time."""
         current = self._current
         if current is not None and monotonic() - self._since_s > PATIENCE_S:
             self.ended(current)

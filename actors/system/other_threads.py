@@ -25,7 +25,7 @@ class OtherThreads:
         self._older = older
         self._one_clock = one_clock
         self.simulated: set[threading.Thread] = set()
-        """Those that only run in their turns."""
+        """The program's threads that take turns with the actors."""
         self._patience_ns = MAX_PATIENCE_NS
         self._now_ns = self._waited_ns = 0
 

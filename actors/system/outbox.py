@@ -22,7 +22,7 @@ class Outbox(Generic[_Value]):
     def __init__(self, name: str, handle: Callable[[_Value], object], *, has_thread: bool) -> None:
         self.name = name
         self.lock = Condition()
-        """For callers that do several things atomically. Reentrant."""
+        """A reentrant lock, for callers that do several things atomically."""
         self.waiting: deque[_Value] = deque()
         self._handle = handle
         self._is_closed = self._is_over = False
@@ -32,7 +32,7 @@ class Outbox(Generic[_Value]):
             self._thread.start()
 
     def put(self, value: _Value) -> None:
-        """Never waits for `handle` if there is a thread."""
+        """Pass on a value. If there is a thread, this never waits for `handle`."""
         with self.lock:
             self.waiting.append(value)
             self.lock.notify()

@@ -1,7 +1,7 @@
 """Runs ordinary Pykka actors, such as subclasses of `pykka.ThreadingActor`, unchanged in our systems.
 
 Each has a `PlainHost`, which is one of our actors and passes everything on. Pykka's `start` knows no system, so three
-of Pykka's methods are wrapped once a program uses this. They behave as before, except in a thread that starts actors in
+of its methods are wrapped once a program uses this. They behave as before, except in a thread that starts actors in
 a system. docs/decisions/pykka.md has the reasons.
 """
 
@@ -230,7 +230,7 @@ def _adopt(plain: pykka.Actor, system: System) -> None:
 
 
 class _Inbox:
-    """Accepts Pykka's envelopes. It keeps those that an actor sends itself in `__init__`, before it has a mailbox."""
+    """Accepts Pykka's envelopes, and buffers the messages that an actor sends itself before it has a mailbox."""
 
     def __init__(self, system: System) -> None:
         self._system = system

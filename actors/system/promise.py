@@ -58,7 +58,7 @@ class Promise(Generic[T]):
     def then(self, go_on: Callable[[T], Promise[U] | U]) -> Promise[U]: ...
     def then(self, go_on: Callable[[T], Any]) -> Promise:
         """A promise for the result of `go_on` with the value, which may itself be a promise. Errors are passed on,
-        including those that `go_on` raises."""
+        including the exceptions of `go_on`."""
         made = Promise()
 
         def settled(_: Promise[T]) -> None:
@@ -76,7 +76,7 @@ class Promise(Generic[T]):
         return made
 
     def result(self) -> T:
-        """The value, or raises the error. Only for a resolved promise."""
+        """Return the value of a resolved promise, or raise its error."""
         assert self.kept, "a promise has no result before it is settled"
         if self.error is not None:
             raise self.error

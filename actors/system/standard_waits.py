@@ -55,10 +55,11 @@ def open_simulation(waits: Waits, replacements: Iterable[Replacement]) -> None:
     """Replace the waits of the standard library, and these other parts of it."""
     with _open.lock:
         _open.threads = _open.threads | {waits: _open.threads.get(waits, frozenset())}
-        for one in (*_WAITS, *replacements):
-            if getattr(one.owner, one.name, None) is one.real:  # Otherwise, it is ours already, or the mock of a test.
-                setattr(one.owner, one.name, one.simulated)
-                _open.replaced.append(one)
+        for replacement in (*_WAITS, *replacements):
+            owner, name, real, simulated = replacement
+            if getattr(owner, name, None) is real:  # Otherwise, it is ours already, or the mock of a test.
+                setattr(owner, name, simulated)
+                _open.replaced.append(replacement)
 
 
 def simulate_waits(waits: Waits) -> None:
@@ -74,9 +75,9 @@ def stop_simulating(waits: Waits) -> None:
     with _open.lock:
         _open.threads = {other: threads for other, threads in _open.threads.items() if other is not waits}
         while _open.replaced and not _open.threads:
-            one = _open.replaced.pop()
-            if getattr(one.owner, one.name, None) is one.simulated:
-                setattr(one.owner, one.name, one.real)
+            owner, name, real, simulated = _open.replaced.pop()
+            if getattr(owner, name, None) is simulated:
+                setattr(owner, name, real)
 
 
 def list_own_systems() -> list[Waits]:

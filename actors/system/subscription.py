@@ -60,5 +60,5 @@ class Subscription(Generic[_Event]):
 
 
 def _is_power_of_ten(count: int) -> bool:
-    """Select the repetitions that are logged."""
+    """Check whether a repeated failure is logged this time."""
     return str(count).rstrip("0") == "1"

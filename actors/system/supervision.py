@@ -52,7 +52,7 @@ class Supervision(ABC):
         """Queue a control message, even if the mailbox is full."""
 
     @abstractmethod
-    def _embody(self, cell: Cell) -> None:
+    def _create_actor(self, cell: Cell) -> None:
         """Create the actor of a cell's next incarnation. Raises what its class raises."""
 
     @abstractmethod
@@ -72,16 +72,16 @@ class Supervision(ABC):
         """An incarnation has ended with an exception. Log it once, then restart the actor or give it up."""
         if cell.state is not State.RUNNING:
             return
-        self._shut(cell, State.RESTARTING)
+        self._refuse_messages(cell, State.RESTARTING)
         self._log_crash(cell, error, with_trace=not on_purpose)
-        self._tell_failure(cell, error)
-        self._empty(cell, ActorCrashed(cell.name, error))
+        self._call_on_failure(cell, error)
+        self._drop_messages(cell, ActorCrashed(cell.name, error))
         self._decide_restart(cell)
 
     def _decide_restart(self, cell: Cell) -> None:
         cell.crashes += 1
         if self._may_restart(cell):
-            self._tell_watchers(cell, "crashed")
+            self._notify_watchers(cell, "crashed")
         else:
             cell.state, cell.end = State.ENDING, "gave-up"
         self._wind_down(cell)
@@ -112,7 +112,7 @@ class Supervision(ABC):
         return max(cell.restart.delay_s, min(float(excess), MAX_PAUSE_S))
 
     @staticmethod
-    def _shut(cell: Cell, state: State) -> None:
+    def _refuse_messages(cell: Cell, state: State) -> None:
         """From now on, the cell only accepts control messages."""
         cell.state = state
         cell.bound = REFUSE
@@ -121,14 +121,14 @@ class Supervision(ABC):
             cell.mailbox.extendleft(reversed(cell.held))
             cell.held = None
 
-    def _tell_failure(self, cell: Cell, error: BaseException) -> None:
+    def _call_on_failure(self, cell: Cell, error: BaseException) -> None:
         """Call the actor's `on_failure` (Pykka's name), so that it can close files and sockets."""
         try:
             cell.actor.on_failure(type(error), error, error.__traceback__)
         except BaseException:  # also SystemExit, because the thread is shared
             _logger.exception("on_failure failed name=%s", cell.name)
 
-    def _empty(self, cell: Cell, error: ActorError) -> None:
+    def _drop_messages(self, cell: Cell, error: ActorError) -> None:
         """Drop the waiting messages, and fail the asks. Control messages about the end of the cell remain."""
         kept: list[Item] = []
         while cell.mailbox:
@@ -153,7 +153,7 @@ class Supervision(ABC):
         """Create and start the actor again. If this fails, it counts as another crash."""
         cell.has_started = False
         try:
-            self._embody(cell)
+            self._create_actor(cell)
         except BaseException as error:
             self._log_crash(cell, error, with_trace=True)
             self._decide_restart(cell)
@@ -175,8 +175,8 @@ class Supervision(ABC):
 
     def _begin_stop(self, cell: Cell) -> None:
         if cell.state is State.RUNNING:
-            self._shut(cell, State.STOPPING)
-            self._empty(cell, NoSuchActor(cell.name))
+            self._refuse_messages(cell, State.STOPPING)
+            self._drop_messages(cell, NoSuchActor(cell.name))
             self._wind_down(cell)
         elif cell.state is State.RESTARTING:
             self._give_up(cell, "stopped")
@@ -233,8 +233,8 @@ class Supervision(ABC):
             if parent is not None and parent.children is not None:
                 parent.children.pop(cell.name, None)
             self._forget_watches(cell)
-        self._empty(cell, NoSuchActor(cell.name))
-        self._tell_watchers(cell, cell.end)
+        self._drop_messages(cell, NoSuchActor(cell.name))
+        self._notify_watchers(cell, cell.end)
         self._ended(cell)
         if cell.end == "gave-up":
             self._escalate(cell)
@@ -279,7 +279,7 @@ class Supervision(ABC):
             if watcher is not None and watcher.watching:
                 watcher.watching.pop(cell.name, None)
 
-    def _tell_watchers(self, cell: Cell, reason: Any) -> None:
+    def _notify_watchers(self, cell: Cell, reason: Any) -> None:
         with self._lock:
             watchers = tuple(cell.watchers or ())
         for watcher in watchers:

@@ -1,8 +1,12 @@
-"""The system: names, mailboxes and requests. The common part of live and virtual systems, except for supervision.py.
+"""What live and virtual systems have in common: the names of actors, their mailboxes, and requests.
 
-# General layout: a System knows Cells by name (cell.py). Messages are put into a cell's mailbox by `_deliver_to` (the
-# slow, complete way) or by `Context.send` of live.py and virtual.py (the common case, written out), and taken out by
-# the loops of those two files, which leave everything that is not an ordinary message to `_handle`.
+A system has a cell for each name (cell.py), which holds the actor and its mailbox. A message takes two steps:
+
+1. `_deliver_to` puts it into the mailbox, unless the actor's `intake` consumes it, or it becomes a dead letter.
+2. Later, in the actor's turn, `_handle` passes it to the actor.
+
+These two methods cover every case. For speed, live.py and virtual.py inline the common one, an ordinary message to a
+running actor. They also decide whose turn it is. What happens after a crash or a stop is in supervision.py.
 """
 
 from __future__ import annotations
@@ -45,14 +49,15 @@ from .waits import Waits
 
 _logger = logging.getLogger("raftyard")
 
-# recipient, message, valid, the sender's cell, sender, the event that led to it
+# A delayed message: its recipient, the message, a check that it is still valid, the sender's cell and name, and the
+# event that caused it. A plain tuple, because one is created for every message on a link.
 Arrival: TypeAlias = tuple[str, Any, "Callable[[], bool] | None", Cell, Origin, "int | None"]
-# Items in the heap of times: a timer, a delayed message, or something that the system itself does at that time.
+# What can be scheduled for a certain time: a timer, a delayed message, or a function of the system itself.
 Scheduled: TypeAlias = "Timer | Arrival | Callable[[], None]"
 Number: TypeAlias = "int | float | str"
 
 DROPPED_INTERVAL_S = 10
-"""The interval between warnings about full mailboxes."""
+"""The minimum time between two warnings about full mailboxes."""
 
 
 class System(Supervision):
@@ -71,11 +76,11 @@ class System(Supervision):
         self.dead_letter_watchers: list[Callable[[str, str, Any], None]] = []
         """Called with reason, name and message for every dead letter. Must be fast."""
         self.elsewhere: tuple[Callable[[str, Any], bool], ...] = ()
-        """Called with messages for names without a local actor, until one returns True because it has sent the
-        message to another process. Must be fast, and may be called by any thread."""
+        """Routes to other processes. A message for an unknown name is offered to each function, until one sends it
+        and returns True. They must be fast, and may be called by any thread."""
         self.plain_numbers: defaultdict[str, Iterator[int]] = defaultdict(partial(count, 1))
-        """Numbers the ordinary Pykka actors of each class."""
-        self._started = 0
+        """By class name: the counter that numbers ordinary Pykka actors, as in `Greeter-1`."""
+        self._started = 0  # the number of cells so far
         self._count_lock = Lock()
         self._dropped = 0  # by full mailboxes, since the last warning
         self._next_warning_ns = 0
@@ -86,14 +91,14 @@ class System(Supervision):
     # -- implemented by each clock
 
     stalled_ns = 0
-    """For how long this process could not run although something was due, in total: it collected garbage, or the
-    processor was busy with others. Virtual time never stalls."""
+    """The total time for which work was due but this process could not run, because it collected garbage or the
+    processor was busy. Virtual time never stalls."""
     is_forked = False
     """Whether this is the copy in a forked process, where nothing runs."""
     _waits: Waits | None = None
-    """In virtual time, once there is an ordinary Pykka program."""
+    """What lets ordinary Pykka actors wait in virtual time. None until a program needs it."""
     wrong_context: type[Context]
-    """The clocks of actors with a wrong one."""
+    """The class of context for actors whose clock `set_clock` has changed."""
 
     @property
     @abstractmethod
@@ -141,7 +146,9 @@ class System(Supervision):
     def _end_of_run(self, for_s: float | None, until_ns: int | None) -> int:
         if (for_s is None) == (until_ns is None):
             raise TypeError("run takes either a number of seconds or until_ns=")
-        return until_ns if until_ns is not None else self.now_ns + round((for_s or 0.0) * 1e9)
+        if until_ns is not None:
+            return until_ns
+        return self.now_ns + round((for_s or 0.0) * 1e9)
 
     @abstractmethod
     def close(self, timeout_s: float = 5.0) -> None:
@@ -149,16 +156,16 @@ class System(Supervision):
 
     @abstractmethod
     def _make_context(self, cell: Cell) -> Context:
-        """The context of a new incarnation."""
+        """Create the context of a new incarnation."""
 
     def allow_waiting(self) -> None:
-        """Let the calling actor wait for answers, if the clock has given it its own thread."""
+        """Let the calling actor wait for answers, if it has its own thread."""
 
     def _prepare(self, cell: Cell) -> None:
-        """A cell was created, without an actor yet. Does nothing by default."""
+        """Called when a cell has been created, before its actor is. Does nothing by default."""
 
     def _launched(self, cell: Cell) -> None:
-        """A cell can now be found by its name. Does nothing by default."""
+        """Called once a cell can be found by its name. Does nothing by default."""
 
     # -- for code outside of actors
 
@@ -199,7 +206,7 @@ class System(Supervision):
 
     def ask_later(self, name: str, message: Any, *, is_waiting: bool = False) -> Promise:
         """Send a request, and return the promise of its answer. Raises NoSuchActor, MailboxFull, SystemClosed.
-        `is_waiting`: this thread does nothing else until then."""
+        Pass `is_waiting` if this thread will only wait for the answer, so that it can run the actors meanwhile."""
         return self._post_ask(name, message)
 
     def request(
@@ -225,7 +232,7 @@ class System(Supervision):
         """Send a request, and call `reply` once, on any thread. For contexts; actors use `request`."""
         due_ns = self.now_ns + round(max(0.0, min(LONGEST_S, timeout_s)) * 1e9)
         try:
-            unanswered = [self._post_ask(name, message)]
+            unanswered = [self._post_ask(name, message)]  # A list, so that `answer` can release the promise.
         except ActorError as error:
             reply(Answered(ref=ref, error=error))
             return
@@ -250,24 +257,24 @@ class System(Supervision):
 
     def crash(self, name: str) -> None:
         """Crash an actor as if its handler had raised an exception, for tests and random faults. Raises NoSuchActor."""
-        self._tell_control(name, Control.CRASH, OnPurpose(f"{name!r} was crashed on purpose"), first=True)
+        self._send_control(name, Control.CRASH, OnPurpose(f"{name!r} was crashed on purpose"), first=True)
 
     def kill(self, name: str) -> None:
         """Crash an actor and do not restart it. Raises NoSuchActor."""
         cell = self._cells.get(name)
         if cell is not None:
             cell.restart = Restart.never()
-        self._tell_control(name, Control.CRASH, OnPurpose(f"{name!r} was killed on purpose"), first=True)
+        self._send_control(name, Control.CRASH, OnPurpose(f"{name!r} was killed on purpose"), first=True)
 
     def pause(self, name: str) -> None:
         """Prevent an actor from handling anything until `resume`, like a stopped process: messages, asks and timers
         wait, up to the size of its mailbox. A restart ends the pause. Raises NoSuchActor."""
-        self._tell_control(name, Control.PAUSE, first=True)
+        self._send_control(name, Control.PAUSE, first=True)
 
     def resume(self, name: str) -> None:
         """Let a paused actor continue with the waiting messages, in order. Raises NoSuchActor."""
-        # In the actor's turn, so that it never overtakes the pause.
-        self._tell_control(name, Control.RESUME, first=False)
+        # This joins the end of the queue, so that it never overtakes the pause.
+        self._send_control(name, Control.RESUME, first=False)
 
     def set_clock(self, name: str, *, leap_ns: int = 0, rate: float = 1.0) -> None:
         """Make an actor's clock jump forwards now, and run at `rate` times the normal speed from now on. This also
@@ -277,22 +284,23 @@ class System(Supervision):
         """
         if leap_ns < 0 or rate <= 0:
             raise ValueError("an actor's clock never goes back and never stands still")
-        old, now_ns = self._wrong_clocks.get(name), self.now_ns
-        shown_ns = (now_ns if old is None else old.at(now_ns)) + leap_ns
-        self._wrong_clocks[name] = WrongClock(since_ns=now_ns, shown_ns=shown_ns, rate=rate)
+        former_clock, now_ns = self._wrong_clocks.get(name), self.now_ns
+        shown_ns = now_ns if former_clock is None else former_clock.at(now_ns)
+        self._wrong_clocks[name] = WrongClock(since_ns=now_ns, shown_ns=shown_ns + leap_ns, rate=rate)
         cell = self._cells.get(name)
         context = getattr(cell, "context", None)  # there is none before the first incarnation
         if context is not None:
-            self._make_wrong(context)
+            self._use_wrong_clock(context)
 
-    def _make_wrong(self, context: Context) -> None:
+    def _use_wrong_clock(self, context: Context) -> None:
         context.wrong = self._wrong_clocks[context.name]
+        # The actor already holds this context. Changing its class spares all correct clocks a check on every reading.
         context.__class__ = self.wrong_context
 
     def peek(self, name: str) -> Actor | None:
-        """The actor with this name, for checkers that inspect it directly. None if none has started.
+        """Return the actor with this name, for checkers that inspect it directly, or None if it is not running.
 
-        Do not change it. On the live clock, only read what its threads do not change.
+        Do not change it. On the live clock, only read attributes that its handlers do not change.
         """
         cell = self._cells.get(name)
         if cell is None or cell.refuses or not cell.has_started:
@@ -300,14 +308,14 @@ class System(Supervision):
         actor = cell.actor
         return actor if actor._pykka_actor is None else cast("Actor", actor._pykka_actor)
 
-    def _tell_control(self, name: str, control: Control, message: Any = None, *, first: bool) -> None:
+    def _send_control(self, name: str, control: Control, message: Any = None, *, first: bool) -> None:
         cell = self._cells.get(name)
         if cell is None:
             raise NoSuchActor(name)
         self._post_control(cell, control, message, first=first)
 
     def names(self) -> tuple[str, ...]:
-        """The names of all actors, in the order of their start."""
+        """Return the names of all actors, in the order in which they were started."""
         with self._lock:
             return tuple(self._cells)
 
@@ -317,14 +325,14 @@ class System(Supervision):
         return cell is not None and cell.state is State.RUNNING
 
     def ref(self, name: str) -> pykka.ActorRef[Any]:
-        """A Pykka reference to the actor's current incarnation, for `tell`, `ask` and `proxy`. Raises NoSuchActor."""
+        """Return a Pykka reference to the actor's current incarnation. Raises NoSuchActor."""
         cell = self._cells.get(name)
         if cell is None or cell.state is not State.RUNNING:
             raise NoSuchActor(name)
         return cell.actor.actor_ref
 
     def statistics(self) -> dict[str, Number | dict[str, int]]:
-        """Counters of the whole system: actors, waiting, handled, dropped, crashes, slow handlers, dead letters."""
+        """Return the counters of the whole system."""
         with self._lock:
             cells = tuple(self._cells.values())
         return {
@@ -360,16 +368,17 @@ class System(Supervision):
         _check_class(cls)
         self._refuse_if_closed()
         with self._lock:
-            parent = self._check_place(name, parent_name)
+            parent = self._check_name_and_parent(name, parent_name)
             cell = Cell(name, self._started, cls, args, kwargs, restart, parent, cls.intake is not Actor.intake)
             cell.incarnation = self._last_incarnations.get(name, 0)
             self._started += 1
         self._prepare(cell)
-        self._embody(cell)  # without the lock, because the class may do anything in `__init__`
+        self._create_actor(cell)  # without the lock, because the class may do anything in `__init__`
         actor = cell.actor
         with self._lock:
-            cell.parent = parent = self._check_place(name, parent_name)
-            cell.mailbox.append((None, None, None, Control.START))  # before the cell can be found
+            # Meanwhile, another thread may have taken the name, or stopped the parent.
+            cell.parent = parent = self._check_name_and_parent(name, parent_name)
+            cell.mailbox.append((None, None, None, Control.START))  # No message can get ahead of this one.
             self._cells[name] = cell
             self._last_incarnations.pop(name, None)
             if parent is not None:
@@ -384,8 +393,8 @@ class System(Supervision):
         if self._is_closed or self.is_forked:
             raise SystemClosed(is_forked=self.is_forked)
 
-    def _check_place(self, name: str, parent_name: str | None) -> Cell | None:
-        """Check whether an actor can be started with this name and parent, and return the parent's cell."""
+    def _check_name_and_parent(self, name: str, parent_name: str | None) -> Cell | None:
+        """Return the parent's cell. Raises NameTaken, NoSuchActor or SystemClosed if the actor cannot be started."""
         self._refuse_if_closed()
         if name in self._cells:
             raise NameTaken(name)
@@ -394,26 +403,27 @@ class System(Supervision):
         parent = self._cells.get(parent_name)
         if parent is None:
             raise NoSuchActor(parent_name)
-        # While it has other children, it will look again for those to stop. Links may start and end until then.
+        # A stopping parent checks for children each time one ends, so it can accept more until the last has ended.
+        # Links rely on that.
         if parent.state in (State.STOPPING, State.ENDING) and not parent.children:
             raise NoSuchActor(parent_name, "it is about to end, and nothing is started under it")
         return parent
 
-    def _embody(self, cell: Cell) -> None:
+    def _create_actor(self, cell: Cell) -> None:
         """Create the actor for a cell's next incarnation. Raises the exceptions of the class."""
         actor = cell.cls(*cell.args, **cell.kwargs)
         cell.incarnation += 1
         actor.context = cell.context = self._make_context(cell)
         if cell.name in self._wrong_clocks:
-            self._make_wrong(cell.context)
+            self._use_wrong_clock(cell.context)
         cell.actor = actor
-        cell.receive = actor.on_receive if cell.lock is None else self._locked(cell, actor)
+        cell.receive = actor.on_receive if cell.lock is None else self._wrap_in_lock(cell, actor)
         cell.intake = actor.intake if cell.has_intake else None
         cell.state = State.RUNNING
         cell.bound = cell.capacity
 
     @staticmethod
-    def _locked(cell: Cell, actor: Actor) -> Callable[[Any], Any]:
+    def _wrap_in_lock(cell: Cell, actor: Actor) -> Callable[[Any], Any]:
         lock, on_receive = cell.lock, actor.on_receive
         assert lock is not None
 
@@ -433,40 +443,41 @@ class System(Supervision):
         elif cell.intake is None:
             self._enqueue(cell, (message, origin, cause, None))
         elif from_intake:
-            # Two such actors that send to each other would each hold their own lock and wait for that of the other.
+            # An intake runs under its actor's lock. Two that called each other would deadlock, so this one runs later.
             self._enqueue(cell, (message, origin, cause, Control.OFFER))
-        elif not self._offer(cell, message, origin, cause):
+        elif not self._offer_to_intake(cell, message, origin, cause):
             self._enqueue(cell, (message, origin, cause, None))
 
-    def _offer(self, cell: Cell, message: Any, origin: Origin, cause: int | None) -> bool:
-        """Whether the actor's intake has handled the message."""
+    def _offer_to_intake(self, cell: Cell, message: Any, origin: Origin, cause: int | None) -> bool:
+        """Offer a message to the actor's intake, and return whether the intake has consumed it."""
         if cell.lock is None:
-            return self._offer_now(cell, message, origin, cause)
+            return self._call_intake(cell, message, origin, cause)
         with cell.lock:
-            return self._offer_now(cell, message, origin, cause)
+            return self._call_intake(cell, message, origin, cause)
 
-    def _offer_now(self, cell: Cell, message: Any, origin: Origin, cause: int | None) -> bool:
+    def _call_intake(self, cell: Cell, message: Any, origin: Origin, cause: int | None) -> bool:
         intake, context = cell.intake, cell.context
         if intake is None:
             return False
-        before, context.cause = context.cause, cause
-        if type(origin) is tuple:  # while tracing, messages from the intake have the same cause
+        former_cause, context.cause = context.cause, cause
+        if type(origin) is tuple:  # While tracing, whatever the intake sends has the same cause as this message.
             context.origin = (cell.name, origin[1])
         try:
             return intake(message)
         except Exception as error:
             return self._crashed_in_intake(cell, message, error)
         finally:
-            context.cause, context.origin = before, cell.name
+            context.cause, context.origin = former_cause, cell.name
 
     def _crashed_in_intake(self, cell: Cell, message: Any, error: Exception) -> bool:
-        """This actor has crashed, not the sender. The message is lost, so it counts as handled."""
+        """Crash the recipient, although its intake ran in the sender's turn. Returns True, so that the message is
+        not queued."""
         self._post_control(cell, Control.CRASH, error, first=True)
         self._dead_letter("dead", cell.name, message)
         return True
 
     def _enqueue(self, cell: Cell, item: Item) -> None:
-        """Queue an ordinary item, within the limit."""
+        """Queue an ordinary message, or drop it if the mailbox is full."""
         held = cell.held
         bound = cell.bound if held is None else cell.capacity - len(held)
         if len(cell.mailbox) >= bound and not self._make_room(cell):
@@ -478,32 +489,37 @@ class System(Supervision):
         self._wake(cell)
 
     def _make_room(self, cell: Cell) -> bool:
-        """Drop the oldest ordinary message, if the actor is configured for this. Control messages, timers and asks
-        remain."""
+        """Return whether another message fits. With `drop_old`, drop the oldest ordinary message to make it fit.
+        Control messages, timers and requests are never dropped."""
         if cell.refuses:
             return False
         drops_old = cell.cls.overflow == "drop_old"
-        # Checked again, because it may have been paused or resumed just now. Its own turn drops the oldest kept
-        # messages.
-        if (len(cell.mailbox) if drops_old else cell.waiting) < cell.capacity:
+        # Count again, because the actor may have been paused or resumed just now. With `drop_old`, the messages that
+        # are buffered during a pause do not count: `_buffer_item` limits them.
+        waiting = len(cell.mailbox) if drops_old else cell.waiting
+        if waiting < cell.capacity:
             return True
         if not drops_old or cell.capacity < 1:
             return False
-        kept: list[Item] = []
+        skipped: list[Item] = []
         try:
-            while (item := cell.mailbox.popleft())[3] is not None:
-                kept.append(item)
-        except IndexError:  # only control messages are left, or the actor has taken the others in the meantime
+            while True:
+                item = cell.mailbox.popleft()
+                message, _, _, via = item
+                if via is None:
+                    break
+                skipped.append(item)
+        except IndexError:  # There is no ordinary message, or the actor has taken them all in the meantime.
             return True
         finally:
-            cell.mailbox.extendleft(reversed(kept))
+            cell.mailbox.extendleft(reversed(skipped))
         with self._count_lock:
             cell.dropped += 1
-        self._dead_letter("mailbox-full", cell.name, item[0])
+        self._dead_letter("mailbox-full", cell.name, message)
         return True
 
     def _post_control(self, cell: Cell, control: Control, message: Any = None, *, first: bool = False) -> None:
-        """Queue a control message, regardless of the limit."""
+        """Queue a control message, even if the mailbox is full."""
         item: Item = (message, None, None, control)
         if first:
             cell.mailbox.appendleft(item)
@@ -512,13 +528,14 @@ class System(Supervision):
         self._wake(cell)
 
     def _post_ask(self, name: str, message: Any) -> Promise:
-        """Queue a message from outside the actors. Its answer resolves the promise. Raises NoSuchActor, MailboxFull."""
+        """Queue a request, and return the promise of its answer. Raises NoSuchActor, ActorCrashed, MailboxFull."""
         self._refuse_if_closed()
         cell = self._cells.get(name)
         if cell is None:
             raise NoSuchActor(name)
-        if cell.refuses and (cell.state is not State.RESTARTING or cell.restart.delay_s > 0):
-            raise self._no_answer(cell)
+        restarts_at_once = cell.state is State.RESTARTING and cell.restart.delay_s <= 0
+        if cell.refuses and not restarts_at_once:
+            raise self._explain_no_answer(cell)
         if cell.waiting >= cell.capacity:  # not `bound`, because an actor that is restarting will answer in a moment
             with self._count_lock:
                 cell.dropped += 1
@@ -537,14 +554,14 @@ class System(Supervision):
             raise
 
     def post_request(self, cell: Cell, message: Any, promise: Promise) -> None:
-        """Queue a message whose answer resolves the promise, regardless of the limit."""
+        """Queue a message whose answer resolves the promise, even if the mailbox is full."""
         cell.mailbox.append((message, None, None, promise))
         self._wake(cell)
 
     def arrive(self, arrival: Arrival) -> None:
-        """A message from `Context.deliver` arrives."""
+        """Queue a message from `Context.deliver`, whose delay is over."""
         to, message, valid, sender, origin, cause = arrival
-        if valid is not None and not self._is_valid(valid, sender):
+        if valid is not None and not self._is_still_valid(valid, sender):
             self._dead_letter("link-cut", to, message)
             return
         cell = self._cells.get(to)
@@ -554,19 +571,20 @@ class System(Supervision):
             self._enqueue(cell, (message, origin, cause, None))
 
     def _deliver_elsewhere(self, cell: Cell | None, to: str, message: Any) -> None:
-        """No local actor accepts it. An actor that is just ending does not exist in another process either."""
+        """Send a message that no local actor accepts to another process, or count it as a dead letter. A name with a
+        local cell is not routed, because its actor is here, and is just ending or restarting."""
         if cell is not None or not any(offer(to, message) for offer in self.elsewhere):
             self._dead_letter("dead", to, message)
 
     @staticmethod
-    def _is_valid(valid: Callable[[], bool], sender: Cell) -> bool:
+    def _is_still_valid(valid: Callable[[], bool], sender: Cell) -> bool:
         if sender.lock is None:
             return valid()
         with sender.lock:
             return valid()
 
     def fire(self, timer: Timer) -> None:
-        """A timer is due. Its message is put into the mailbox regardless of the limit."""
+        """Queue the message of a timer that is due, even if the mailbox is full."""
         cell = timer.cell
         if timer.is_waiting and timer.incarnation == cell.incarnation and cell.state is State.RUNNING:
             cell.mailbox.append((timer.message, cell.name, timer.cause, timer))
@@ -582,7 +600,7 @@ class System(Supervision):
         for watcher in self.dead_letter_watchers:
             try:
                 watcher(reason, to, message)
-            except Exception:  # send never raises
+            except Exception:  # `send` promises never to raise.
                 _logger.exception("a dead letter watcher failed")
 
     def _warn_of_full_mailbox(self, name: str) -> None:
@@ -602,19 +620,19 @@ class System(Supervision):
         """Handle an item of any kind, in the cell's turn. Never raises (except for Virtual's raise_crashes)."""
         message, _, cause, via = item
         if cell.held is not None and (not isinstance(via, Control) or via is Control.OFFER):
-            self._keep(cell, cell.held, item)
+            self._buffer_item(cell, cell.held, item)
             return
         cell.context.cause = cause
         if via is None:
-            self._tell(cell, message)
+            self._handle_message(cell, message)
         elif isinstance(via, Timer):
-            self._tell_timer(cell, via)
+            self._handle_timer(cell, via)
         elif isinstance(via, Promise):
-            self._answer(cell, message, via)
+            self._handle_request(cell, message, via)
         else:
-            self._control(cell, item, via)
+            self._handle_control(cell, item, via)
 
-    def _tell(self, cell: Cell, message: Any) -> None:
+    def _handle_message(self, cell: Cell, message: Any) -> None:
         if cell.bound < 0:
             self._dead_letter("dead", cell.name, message)
             return
@@ -624,27 +642,30 @@ class System(Supervision):
         except BaseException as error:  # including KeyboardInterrupt, because one handler must not end the others
             self._crashed(cell, error)
 
-    def _tell_timer(self, cell: Cell, timer: Timer) -> None:
+    def _handle_timer(self, cell: Cell, timer: Timer) -> None:
         if timer.is_due():
             timer.is_waiting = False
-            self._tell(cell, timer.message)
+            self._handle_message(cell, timer.message)
         elif timer.is_waiting:
             self._dead_letter("stale-timer", cell.name, timer.message)
 
-    def _answer(self, cell: Cell, message: Any, promise: Promise) -> None:
+    def _handle_request(self, cell: Cell, message: Any, promise: Promise) -> None:
         if cell.bound < 0:
-            promise.fail(self._no_answer(cell))
+            promise.fail(self._explain_no_answer(cell))
             return
         cell.handled += 1
         try:
-            result = self._result(cell, message)
+            result = self._compute_answer(cell, message)
         except BaseException as error:
+            # As in Pykka, an ordinary Pykka actor passes its exception to the caller. FromPykka has already done so if
+            # there is a caller.
             if isinstance(cell.actor, PlainHost) and isinstance(error, Exception) and type(message) is not FromPykka:
                 promise.follow(error_for_caller(cell.name, cell.actor, error))
                 return
             try:
                 self._crashed(cell, error)
-            finally:  # after the restart, so that a caller who immediately asks again finds the new incarnation
+            finally:
+                # Only after the restart, so that a caller who immediately asks again finds the new incarnation.
                 promise.fail(ActorCrashed(cell.name, error))
             return
         if isinstance(result, Promise):
@@ -653,13 +674,13 @@ class System(Supervision):
             promise.keep(result)
 
     @staticmethod
-    def _no_answer(cell: Cell) -> ActorError:
-        """Why a cell without a running actor does not answer."""
+    def _explain_no_answer(cell: Cell) -> ActorError:
+        """Return the error for a request to a cell whose actor is not running."""
         return ActorCrashed(cell.name) if cell.state is State.RESTARTING else NoSuchActor(cell.name)
 
-    def _result(self, cell: Cell, message: Any) -> Any:
+    def _compute_answer(self, cell: Cell, message: Any) -> Any:
         if isinstance(message, Statistics):
-            return self._statistics_of(cell)
+            return self._collect_statistics(cell)
         if isinstance(message, FromPykka):
             if message.is_stop:
                 return self._begin_stop(cell)
@@ -669,13 +690,15 @@ class System(Supervision):
 
     @staticmethod
     def _answer_later(cell: Cell, result: Promise, promise: Promise) -> None:
-        """Resolve the ask with `result`, or with an error if the actor ends before."""
-        asks = cell.open_asks = {} if cell.open_asks is None else cell.open_asks
+        """Answer a request once `result` is resolved, or with an error if the actor ends first."""
+        if cell.open_asks is None:
+            cell.open_asks = {}
+        asks = cell.open_asks
         asks[promise] = None
         promise.on_settled(lambda done: asks.pop(done, None))
         promise.follow(result)
 
-    def _statistics_of(self, cell: Cell) -> dict[str, Number]:
+    def _collect_statistics(self, cell: Cell) -> dict[str, Number]:
         return {
             "class": cell.cls.__name__,
             "incarnation": cell.incarnation,
@@ -687,7 +710,8 @@ class System(Supervision):
             **cell.actor.statistics(),
         }
 
-    def _control(self, cell: Cell, item: Item, control: Control) -> None:
+    def _handle_control(self, cell: Cell, item: Item, control: Control) -> None:
+        message, origin, cause, _ = item
         match control:
             case Control.START:
                 if cell.state is State.RUNNING:
@@ -696,7 +720,7 @@ class System(Supervision):
                 self._begin_stop(cell)
             case Control.CRASH:
                 if cell.state is State.RUNNING:
-                    self._crashed(cell, item[0], on_purpose=isinstance(item[0], ActorError))
+                    self._crashed(cell, message, on_purpose=isinstance(message, ActorError))
                 elif cell.state is State.RESTARTING and cell.restart.limit == 0:  # killed in the meantime
                     self._give_up(cell, "gave-up")
             case Control.WIND_DOWN:
@@ -706,32 +730,34 @@ class System(Supervision):
                 if cell.state is State.RESTARTING:
                     self._reincarnate(cell)
             case Control.OFFER:
-                if cell.bound < 0 or not self._offer(cell, item[0], item[1], item[2]):
-                    self._tell(cell, item[0])
+                if cell.bound < 0 or not self._offer_to_intake(cell, message, origin, cause):
+                    self._handle_message(cell, message)
             case Control.PAUSE:
                 if cell.state is State.RUNNING and cell.held is None:
-                    self._hold(cell)
+                    self._pause_cell(cell)
             case Control.RESUME:
                 if cell.held is not None:
-                    self._let_go(cell)
+                    self._resume_cell(cell)
 
     @staticmethod
-    def _hold(cell: Cell) -> None:
-        """The intake refuses messages, so that all of them are delivered through the general case, which notices that
-        the actor is paused."""
+    def _pause_cell(cell: Cell) -> None:
+        """Begin to buffer the actor's messages."""
+        # The inlined code takes this bound for a full mailbox, and falls back to the code that knows about pauses.
         cell.held, cell.bound = [], REFUSE
 
-    def _keep(self, cell: Cell, held: list[Item], item: Item) -> None:
-        """Keep messages for a paused actor. With drop_old, at most as many as the mailbox holds."""
+    def _buffer_item(self, cell: Cell, held: list[Item], item: Item) -> None:
+        """Buffer an item until a paused actor resumes. With `drop_old`, the buffer is as large as the mailbox."""
         held.append(item)
         if item[3] is None and len(held) > cell.capacity and cell.cls.overflow == "drop_old":
-            oldest = held.pop(next(i for i, kept in enumerate(held) if kept[3] is None))
+            position = next(index for index, (_, _, _, via) in enumerate(held) if via is None)
+            oldest = held.pop(position)
             with self._count_lock:
                 cell.dropped += 1
             self._dead_letter("mailbox-full", cell.name, oldest[0])
 
-    def _let_go(self, cell: Cell) -> None:
-        # The new limit is set before the mailbox is emptied, because a sender must find one of the two in effect.
+    def _resume_cell(self, cell: Cell) -> None:
+        """Put the buffered items back at the front of the mailbox."""
+        # Restore the bound first. A sender that saw neither the bound nor the buffer would drop its message.
         cell.bound = cell.capacity
         held, cell.held = cell.held or [], None
         cell.mailbox.extendleft(reversed(held))
@@ -740,18 +766,14 @@ class System(Supervision):
 
     def _crashed(self, cell: Cell, error: BaseException, *, on_purpose: bool = False) -> None:
         """See Supervision._crashed. An ordinary Pykka actor may decide to survive an exception."""
-        may_survive = cell.state is State.RUNNING and not on_purpose
-        if (
-            may_survive
-            and isinstance(cell.actor, PlainHost)
-            and isinstance(error, Exception)
-            and cell.actor.survives(error)
-        ):
-            return
+        if cell.state is State.RUNNING and isinstance(error, Exception) and not on_purpose:
+            actor = cell.actor
+            if isinstance(actor, PlainHost) and actor.survives(error):
+                return
         super()._crashed(cell, error, on_purpose=on_purpose)
 
     def _run_hook(self, cell: Cell, hook: Callable[[], object]) -> bool:
-        """Call a method other than a handler, with the same rules. Returns False if it crashed."""
+        """Call a hook such as `on_start`, whose exceptions crash the actor. Returns False if it has raised one."""
         try:
             hook()
         except BaseException as error:
@@ -783,7 +805,7 @@ class System(Supervision):
 
 @lru_cache(1_000)  # thousands of actors have a small number of classes
 def _check_class(cls: type[Actor]) -> None:
-    """Raises TypeError or ValueError for settings that would have no effect or an unexpected one."""
+    """Raise TypeError or ValueError for a class of actors that would not work as its author expects."""
     for name in ("on_receive", "on_start", "on_stop", "on_failure"):
         problem = why_not_run(getattr(cls, name))
         if problem:

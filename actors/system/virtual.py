@@ -67,7 +67,7 @@ class VirtualContext(Context):
                     self._ready.append(cell)
                     return
             elif not self.has_intake and type(self.origin) is not tuple:
-                # The same as System._offer_now, which handles the rare cases. The actor's own handlers begin with the
+                # The same as System._call_intake, which handles the rare cases. The actor's own handlers begin with the
                 # cause of their message, so the former one is not restored.
                 cell.context.cause = self.cause
                 try:
@@ -612,7 +612,7 @@ class _Digest:
         self._sha = sha256()
         self.marks: list[bytes] = []
         self._codes: dict[type, int] = {}
-        """The number for a class of messages, which is added to that of the cell."""
+        """The number for a class of messages, which is added to the cell's number."""
         self._marked_ns = -1
 
     def mark(self, cell: Cell, item: Item, t_ns: int) -> None:

@@ -93,7 +93,7 @@ class Waits:
         self._runners: dict[Cell, _Runner] = {}
         self._by_stack: dict[Stack | None, _Runner] = {}
         self._abandoned: list[Stack] = []
-        self._open_waits: dict[_Wait, None] = {}  # those that a real thread could end
+        self._open_waits: dict[_Wait, None] = {}  # the waits that a real thread could end
         self._threads = OtherThreads(older_threads, one_clock=bool(system.one_clock))
         self._deadlock: Deadlock | None = None
         self._driver: int | None = None  # the thread that is running the system
@@ -385,7 +385,7 @@ class Waits:
     def _has_busy_threads(self) -> bool:
         """Check whether a real thread could release a lock. Timers hold none until they expire."""
         threads = self._threads.list_new()
-        return not all(isinstance(one, Timer) and vars(one.finished)["_cond"]._waiters for one in threads)
+        return not all(isinstance(thread, Timer) and vars(thread.finished)["_cond"]._waiters for thread in threads)
 
     def _release_thread(self, runner: _Runner) -> bool:
         """Let a thread run beside the system from now on, unless it is just ending its turn."""
@@ -410,7 +410,7 @@ class Waits:
                 runner.is_paused, runner.stack.interruption = False, Interrupted(message)
             case Control.PAUSE | Control.RESUME:
                 runner.is_paused = control is Control.PAUSE
-                self.system._control(cell, (None, None, None, control), control)
+                self.system._handle_control(cell, (None, None, None, control), control)
             case _:
                 return False
         self.system._wake(cell)

@@ -26,7 +26,7 @@ def time_in(zone: str, wall_ms: int) -> datetime:
 
 
 def ms_of(moment: datetime) -> int:
-    """The reverse, for a local time without a time zone."""
+    """Convert a date and time without a time zone into milliseconds since 1970."""
     return (moment - _EPOCH) // timedelta(milliseconds=1)
 
 

@@ -1,4 +1,4 @@
-"""Tells the program under test from the test runner, the standard library and Raftyard, which share its threads."""
+"""Decides whether a call comes from the program under test, or from pytest, the standard library or Raftyard."""
 
 from __future__ import annotations
 

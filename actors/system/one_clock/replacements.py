@@ -24,7 +24,7 @@ _searched: dict[str, tuple[ModuleType, int, list[Replacement]]] = {}
 
 
 def replace_standard_library(waits: Waits) -> None:
-    """Apply the replacements until the system is closed. Without `one_clock`, only apply those that warn."""
+    """Apply the replacements until the system is closed. Without `one_clock`, only apply the replacements that warn."""
     one_clock = waits.system.one_clock
     replacements = [*CLOCKS, *THREADS]
     if one_clock is not False:

@@ -60,14 +60,14 @@ def _start_simulated(thread: Thread, waits: Waits, find_pool: Callable[[], Any] 
 def _start_with(thread: Thread, run: Callable[[], None]) -> None:
     ended: Promise[None] = Promise()
 
-    def run_and_tell() -> None:
+    def run_and_report_end() -> None:
         try:
             run()
         finally:
             del vars(thread)["run"]
             ended.keep()
 
-    vars(thread).update({"run": run_and_tell, _ENDED: ended})
+    vars(thread).update({"run": run_and_report_end, _ENDED: ended})
     real_start(thread)
 
 

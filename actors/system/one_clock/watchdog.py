@@ -55,7 +55,12 @@ class Watchdog:
         return may_have_server or (blockage.is_idle() and is_at_lock(frame)) or blockage.is_too_long()
 
     def _run_system(self, frame: FrameType | None) -> None:
-        what = "a socket" if is_at_socket(frame) else "a lock or a queue" if is_at_lock(frame) else "something"
+        if is_at_socket(frame):
+            what = "a socket"
+        elif is_at_lock(frame):
+            what = "a lock or a queue"
+        else:
+            what = "something"
         message = f"the test waits for {what} that is not simulated; meanwhile, virtual time follows real time"
         self._waits.notices.warn(f"{message}, so the run cannot be replayed", frame)
         try:

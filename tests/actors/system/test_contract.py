@@ -44,7 +44,7 @@ def fail(_: Any) -> None:
 
 
 def settle(system: System, name: str) -> None:
-    """Wait until the actor has handled what waits now."""
+    """Wait until the actor has handled the messages that are in its mailbox now."""
     system.ask(name, Statistics())
 
 
@@ -56,7 +56,7 @@ def test_an_ask_is_answered_with_what_the_handler_returns(system: System) -> Non
     assert system.ask("a", 7) == 7
 
 
-def test_messages_of_a_pair_keep_their_order(system: System) -> None:
+def test_messages_from_one_actor_to_another_keep_their_order(system: System) -> None:
     notes: list[Any] = []
     system.spawn(Scripted, "to", notes)
     system.spawn(Scripted, "from")
@@ -65,7 +65,7 @@ def test_messages_of_a_pair_keep_their_order(system: System) -> None:
     assert notes == [("to", "start"), *(("to", i) for i in range(500))]
 
 
-def test_a_message_to_nobody_is_counted_and_does_not_trouble_the_sender(system: System) -> None:
+def test_a_message_to_an_unknown_name_is_counted_and_raises_nothing(system: System) -> None:
     seen: list[Any] = []
     system.dead_letter_watchers.append(lambda *letter: seen.append(letter))
     system.spawn(Scripted, "a")
@@ -74,12 +74,12 @@ def test_a_message_to_nobody_is_counted_and_does_not_trouble_the_sender(system: 
     assert seen == [("dead", "nobody", "hello")]
 
 
-def test_asking_nobody_says_so(system: System) -> None:
+def test_asking_an_unknown_name_raises_an_error(system: System) -> None:
     with pytest.raises(NoSuchActor, match="no actor named 'nobody'"):
         system.ask("nobody", 1)
 
 
-def test_an_ask_without_an_answer_ends_in_time(system: System) -> None:
+def test_an_ask_without_an_answer_times_out(system: System) -> None:
     system.spawn(Scripted, "a")
     with pytest.raises(AskTimeout, match="'a' did not answer Say"):
         system.ask("a", Say(lambda a: a.context.promise()), timeout_s=0.02)
@@ -98,7 +98,7 @@ def test_an_ask_with_no_time_left_does_not_wait(system: System, timeout_s: float
     assert system.now_ns >= before_ns
 
 
-def test_an_ask_may_have_all_the_time_there_is(system: System) -> None:
+def test_an_ask_accepts_an_infinite_timeout(system: System) -> None:
     system.spawn(Scripted, "a")
     assert system.ask("a", 7, timeout_s=float("inf")) == 7
 
@@ -176,7 +176,7 @@ def test_an_asyncio_caller_gets_its_answer(system: System) -> None:
 # -- time
 
 
-def test_timers_come_in_order_of_time_and_a_cancelled_one_does_not_come(system: System) -> None:
+def test_timers_fire_in_order_unless_they_are_cancelled(system: System) -> None:
     probe = Probe(system)
 
     def arm(context: Any) -> None:
@@ -189,7 +189,7 @@ def test_timers_come_in_order_of_time_and_a_cancelled_one_does_not_come(system: 
     assert [probe.expect(str) for _ in range(3)] == ["first", "second", "third"]
 
 
-def test_a_timer_cancelled_while_it_lies_in_the_mailbox_is_not_handled(system: System) -> None:
+def test_a_timer_that_is_cancelled_while_in_the_mailbox_is_not_handled(system: System) -> None:
     notes: list[Any] = []
     system.spawn(Scripted, "a", notes)
 
@@ -216,7 +216,7 @@ def test_a_dead_incarnations_timer_never_reaches_the_next_one(system: System) ->
     assert system.dead_letters["stale-timer"] == 2
 
 
-def test_delivery_takes_its_delay_and_is_void_if_the_wire_was_cut_meanwhile(system: System) -> None:
+def test_a_delayed_message_is_dropped_if_its_link_was_cut_meanwhile(system: System) -> None:
     probe = Probe(system, "to")
     system.spawn(Scripted, "link")
     system.ask(
@@ -254,7 +254,7 @@ def test_each_actor_has_its_own_random_stream(system: System) -> None:
 
 
 @pytest.mark.parametrize("asked", [False, True], ids=["told", "asked"])
-def test_an_exception_is_a_crash_whether_told_or_asked(
+def test_an_exception_is_a_crash_after_both_send_and_ask(
     system: System, asked: bool, caplog: pytest.LogCaptureFixture
 ) -> None:
     notes: list[Any] = []
@@ -289,7 +289,7 @@ def test_an_ask_that_waits_in_the_mailbox_of_a_crashing_actor_fails(system: Syst
         waiting[0].result()
 
 
-def test_a_restarted_actor_is_made_anew_with_the_same_arguments_and_an_empty_mailbox(system: System) -> None:
+def test_a_restarted_actor_has_the_same_arguments_and_an_empty_mailbox(system: System) -> None:
     notes: list[Any] = []
     system.spawn(Scripted, "a", notes)
     probe = Probe(system)
@@ -384,7 +384,7 @@ def test_a_restart_ends_the_children_first(system: System) -> None:
     assert system.ask("parent", Statistics())["crashes"] == 1
 
 
-def test_a_class_that_fails_when_made_anew_is_given_up_after_its_limit(system: System) -> None:
+def test_an_actor_whose_constructor_fails_in_restarts_is_given_up(system: System) -> None:
     made: list[int] = []
 
     class Fragile(Scripted):
@@ -402,7 +402,7 @@ def test_a_class_that_fails_when_made_anew_is_given_up_after_its_limit(system: S
     assert not system.is_alive("a")
 
 
-def test_a_class_that_cannot_be_made_raises_in_spawn_and_takes_no_name(system: System) -> None:
+def test_a_failing_constructor_raises_in_spawn_and_leaves_the_name_free(system: System) -> None:
     with pytest.raises(TypeError):
         system.spawn(Scripted, "a", 1, 2, 3)
     system.spawn(Scripted, "a")
@@ -413,7 +413,7 @@ def test_a_class_that_cannot_be_made_raises_in_spawn_and_takes_no_name(system: S
 
 
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
-def test_an_exception_that_ends_programs_ends_one_actor_only(system: System, kind: type[BaseException]) -> None:
+def test_an_exception_such_as_system_exit_only_ends_its_actor(system: System, kind: type[BaseException]) -> None:
     def interrupt(_: Any) -> None:
         raise kind
 
@@ -435,7 +435,7 @@ def test_an_exception_that_ends_programs_ends_one_actor_only(system: System, kin
 
 
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
-def test_such_an_exception_ends_no_more_in_on_failure_or_when_the_actor_is_made_anew(
+def test_such_an_exception_in_on_failure_or_a_restart_only_ends_its_actor(
     system: System, kind: type[BaseException]
 ) -> None:
     made: list[int] = []
@@ -553,13 +553,13 @@ def test_messages_sent_before_a_stop_are_handled_and_later_ones_are_dead_letters
     assert system.dead_letters == {"dead": 1}
 
 
-def test_watching_nobody_is_answered(system: System) -> None:
+def test_watching_an_unknown_name_is_answered(system: System) -> None:
     probe = Probe(system)
     probe.watch("nobody")
     assert probe.expect(Terminated) == Terminated(name="nobody", incarnation=0, reason="never-existed")
 
 
-def test_a_name_used_again_does_not_watch_what_its_last_one_watched(system: System) -> None:
+def test_an_actor_does_not_inherit_the_watches_of_an_earlier_one_with_its_name(system: System) -> None:
     notes: list[Any] = []
     system.spawn(Scripted, "a")
     system.spawn(Scripted, "watcher")
@@ -573,7 +573,7 @@ def test_a_name_used_again_does_not_watch_what_its_last_one_watched(system: Syst
     assert notes == [("watcher", "start")]
 
 
-def test_neither_watchers_nor_the_watched_are_remembered_when_they_have_ended(system: System) -> None:
+def test_a_watch_is_forgotten_when_either_actor_ends(system: System) -> None:
     system.spawn(Scripted, "a")
     system.spawn(Scripted, "b")
     system.ask("a", Say(lambda a: a.context.watch("b")))
@@ -583,7 +583,7 @@ def test_neither_watchers_nor_the_watched_are_remembered_when_they_have_ended(sy
     assert not system._cells["a"].watchers and not system._cells["a"].watching
 
 
-def test_a_name_used_again_has_a_new_incarnation(system: System) -> None:
+def test_a_reused_name_has_a_new_incarnation(system: System) -> None:
     system.spawn(Scripted, "a")
     system.stop("a")
     gone(system, "a")
@@ -620,7 +620,7 @@ def test_a_crash_in_on_start_follows_the_same_rules(system: System) -> None:
 
 
 @pytest.mark.slow
-def test_a_thousand_crashes_in_a_row_are_no_deep_recursion(system: System) -> None:
+def test_a_thousand_crashes_in_a_row_do_not_overflow_the_stack(system: System) -> None:
     class NoStart(Scripted):
         def on_start(self) -> None:
             raise OSError("no port")
@@ -651,7 +651,7 @@ def test_close_stops_everything_in_reverse_and_a_closed_system_says_so(system: S
     assert not [t for t in threading.enumerate() if t.name.startswith("raftyard")]
 
 
-def test_several_systems_live_side_by_side(system: System) -> None:
+def test_several_systems_run_side_by_side(system: System) -> None:
     with type(system)(seed=2) as other:  # type: ignore[call-arg]
         system.spawn(Scripted, "a")
         other.spawn(Scripted, "a")
@@ -692,7 +692,7 @@ def test_a_full_mailbox_drops_and_counts_but_timers_pass(system: System, cls: ty
     assert system.dead_letters == {"mailbox-full": 4}
 
 
-def test_control_passes_a_full_mailbox(system: System) -> None:
+def test_control_messages_are_accepted_by_a_full_mailbox(system: System) -> None:
     system.spawn(Small, "a")
     system.spawn(Scripted, "b")
     probe = Probe(system)
@@ -772,7 +772,7 @@ def test_a_crash_in_intake_is_a_crash_of_its_actor_not_of_the_sender(system: Sys
     assert system.ask("a", Statistics())["crashes"] == 0
 
 
-def test_two_wires_that_send_to_each_other_do_not_lock_each_other(system: System) -> None:
+def test_two_intakes_that_send_to_each_other_do_not_deadlock(system: System) -> None:
     Probe(system)
     for name in ("wire", "other"):
         system.spawn(Wire, name)
@@ -784,7 +784,7 @@ def test_two_wires_that_send_to_each_other_do_not_lock_each_other(system: System
     assert len(system.ask("wire", "report")[0]) == len(system.ask("other", "report")[0]) == 200
 
 
-# -- looking on
+# -- statistics, traces and events
 
 
 def test_every_actor_answers_with_its_statistics(system: System) -> None:
@@ -822,7 +822,7 @@ def test_a_trace_says_who_sent_what_to_whom_and_which_message_caused_it(system: 
     assert not [t for t in seen if t.message == 1]
 
 
-def test_a_trace_sink_that_fails_takes_no_message_away(system: System, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_failing_trace_sink_loses_no_message(system: System, caplog: pytest.LogCaptureFixture) -> None:
     def fail_to_write(_: Traced) -> None:
         raise OSError("no space left")
 
@@ -862,7 +862,7 @@ def test_an_event_names_the_event_that_led_to_it_through_messages_and_timers(sys
     assert first.line().startswith(b'{"cause":null,"cluster":null,"data":{"why":"test"},"kind":"begin"')
 
 
-def test_events_can_be_subscribed_to_and_the_ring_forgets(system: System) -> None:
+def test_subscribers_get_events_and_the_log_drops_the_oldest(system: System) -> None:
     with type(system)(events=3) as small:  # type: ignore[call-arg]
         seen: list[int] = []
         end = small.events.subscribe(lambda event: seen.append(event.seq))
@@ -893,7 +893,7 @@ def test_pykka_references_and_proxies_reach_our_actors(system: System) -> None:
     assert [n[1] for n in notes] == ["start", "told", "asked", "called", "stop"]
 
 
-def test_what_a_pykka_reference_tells_a_paused_actor_waits_in_order(system: System) -> None:
+def test_messages_from_a_pykka_reference_to_a_paused_actor_wait_in_order(system: System) -> None:
     notes: list[Any] = []
     system.spawn(Scripted, "a", notes)
     ref = system.ref("a")

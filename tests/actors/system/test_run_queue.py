@@ -37,4 +37,4 @@ def test_threads_get_every_item_although_others_give_up_waiting():
             assert answered.get(timeout=PATIENCE_S) == number
         for _ in echoes:
             asked.put(None)
-        assert [one.result() for one in echoes] == [None] * 3
+        assert [echo.result() for echo in echoes] == [None] * 3

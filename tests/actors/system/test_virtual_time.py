@@ -41,7 +41,7 @@ def test_another_seed_or_another_shuffle_gives_another_run() -> None:
 
 
 @pytest.mark.slow
-def test_the_written_out_loop_does_what_the_complete_one_does() -> None:
+def test_the_inlined_loop_behaves_like_the_general_one() -> None:
     with gossip(3) as plain, gossip(3) as observed:
         seen: list[tuple[str, Any]] = []
         observed.observers.append(lambda name, message: seen.append((name, message)))
@@ -64,10 +64,10 @@ def test_running_in_steps_is_the_same_as_running_at_once() -> None:
 
 
 def test_the_digest_covers_the_event_log() -> None:
-    with Virtual() as one, Virtual() as same, Virtual() as other:
-        for system, term in ((one, 1), (same, 1), (other, 2)):
+    with Virtual() as first, Virtual() as same, Virtual() as other:
+        for system, term in ((first, 1), (same, 1), (other, 2)):
             system.events.emit("leader-elected", term=term)
-        assert one.digest() == same.digest() != other.digest()
+        assert first.digest() == same.digest() != other.digest()
 
 
 class Listener(Actor):
@@ -79,7 +79,7 @@ class Listener(Actor):
         return message
 
 
-def test_a_shuffle_permutes_actors_but_keeps_each_ones_order() -> None:
+def test_a_shuffle_reorders_actors_but_not_the_messages_of_one_actor() -> None:
     def heard(shuffle_seed: int | None) -> list[Any]:
         notes: list[Any] = []
         with Virtual(shuffle_seed=shuffle_seed) as system:
@@ -121,7 +121,7 @@ def test_a_timer_due_exactly_at_the_end_of_a_run_fires_in_it() -> None:
         assert probe.received == ("in",)
 
 
-def test_run_until_stops_at_the_very_message() -> None:
+def test_run_until_stops_right_after_the_message_that_satisfies_it() -> None:
     with Virtual() as system:
         probe = Probe(system)
         probe.do(lambda c: [c.after(0.01 * i, i) for i in range(1, 10)])
@@ -193,7 +193,7 @@ class Load(msgspec.Struct, frozen=True, kw_only=True):
     replicas: tuple[int, ...]
 
 
-def test_the_codec_check_hands_over_copies_so_that_nothing_is_shared() -> None:
+def test_the_codec_check_delivers_copies_so_that_nothing_is_shared() -> None:
     with Virtual(codec_check=True) as system:
         probe = Probe(system)
         sent = Load(replicas=(1, 2))
@@ -208,7 +208,7 @@ class Leaky(msgspec.Struct, frozen=True, kw_only=True):
     replicas: Any
 
 
-def test_the_codec_check_refuses_what_could_not_travel() -> None:
+def test_the_codec_check_refuses_a_message_that_cannot_be_encoded() -> None:
     with Virtual(codec_check=True) as system:
         Probe(system)
         system.send("probe", Leaky(replicas=object()))
@@ -216,13 +216,13 @@ def test_the_codec_check_refuses_what_could_not_travel() -> None:
             system.run(1)
 
 
-def test_crashes_can_surface_in_the_test_after_the_supervision_did_its_work() -> None:
+def test_a_crash_can_be_raised_in_the_test_after_supervision_has_handled_it() -> None:
     with Virtual(raise_crashes=True) as system:
         probe = Probe(system)
         probe.do(lambda c: 1 / 0)
         with pytest.raises(ZeroDivisionError):
             system.run(1)
-        system.crash("probe")  # asked for: no surprise
+        system.crash("probe")  # A deliberate crash is not raised.
         system.run(1)
         assert system.is_alive("probe")
 
@@ -271,7 +271,7 @@ class Noting(Actor):
         self.notes.append(self.context.name)
 
 
-def test_closing_ends_those_who_are_just_stopping_or_restarting() -> None:
+def test_closing_ends_actors_that_are_stopping_or_restarting() -> None:
     notes: list[str] = []
     system = Virtual()
     system.spawn(Noting, "parent", notes)
@@ -286,7 +286,7 @@ def test_closing_ends_those_who_are_just_stopping_or_restarting() -> None:
     assert notes == ["child", "parent"]
 
 
-def test_an_observer_that_raises_ends_the_run_where_it_stands() -> None:
+def test_an_observer_that_raises_ends_the_run_at_once() -> None:
     with Virtual() as system:
         probe = Probe(system)
 
