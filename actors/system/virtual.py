@@ -171,7 +171,8 @@ class Virtual(System):
         end = self._end_of_run(for_s, until_ns)
         self._enter("run()")
         try:
-            if self._waits is not None:
+            # Simulated hosts run each instant separately, which must not keep a polling actor's pauses short.
+            if self._waits is not None and until_ns != self.clock_ns:
                 self._waits.polling.hurry()
             while True:
                 self._drain()

@@ -3,10 +3,12 @@
 import threading
 import time
 
+import pykka
 import pytest
 
 from raftyard import Yard
 from raftyard.actors.scenarios import Simulation
+from raftyard.actors.system.one_clock import polling
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("error::RuntimeWarning")]
 
@@ -39,6 +41,24 @@ def test_the_cluster_runs_while_the_program_sleeps(size):
         simulation.isolate("leader")
         time.sleep(5)
         assert simulation.view.leader not in (None, former_leader)
+
+
+class Poller(pykka.ThreadingActor):
+    rounds = 0
+
+    def on_receive(self, message):
+        self.rounds += 1
+        self.actor_ref.tell(message)
+
+
+def test_an_actor_that_polls_does_not_slow_down_separate_hosts(monkeypatch):
+    monkeypatch.setattr(polling, "FREE_ROUNDS_ON_ONE_CLOCK", 10)
+    monkeypatch.setattr(polling, "SECOND_PHASE_NS", 0)
+    with Simulation(hosts=1, one_clock=True) as simulation, simulation.system.capture_pykka():
+        poller = Poller.start()
+        poller.tell("poll")
+        time.sleep(0.1)
+        assert poller.proxy().rounds.get() < 1_000
 
 
 @pytest.mark.parametrize("create", [Yard, Simulation])
