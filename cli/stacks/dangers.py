@@ -45,7 +45,7 @@ def has_warnings(plan: Mapping[str, Any]) -> bool:
 
 
 def echo_rollback_warnings(plan: Mapping[str, Any]) -> None:
-    """Print the dangers of a rollback, and those of its risks that are no dangers."""
+    """Print the dangers and the risks of a rollback. A sentence that is in both lists is printed once."""
     sentences = [danger["sentence"] for danger in plan.get("dangers", ())]
     for sentence in dict.fromkeys([*sentences, *plan.get("risks", ())]):
         echo_wrapped(f"warning: {printable(sentence)}", err=True)

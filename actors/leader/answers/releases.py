@@ -61,16 +61,27 @@ def _choose_rollback(source: Source, question: Question) -> RollbackChoice | Rol
         rollback = state.choose_rollback(request)
     except Refused as refusal:
         return {"code": refusal.outcome.code, "reason": refusal.outcome.reason}
-    changed = [definition for definition in rollback.command.services if definition.name in rollback.changes]
     plan = _describe_plan(state, request, rollback)
     if backups := describe_rollback_backups(source, rollback):
         plan["undoing_backups"] = backups
     return {
         "plan": plan,
         "command": b64encode(commands.encode(rollback.command)).decode(),
-        "local_images": {one.name: one.image for one in changed if one.image and is_local_image(one.image, one.spec)},
+        "local_images": _select_local_images(rollback),
         "engine_hosts": _list_engine_hosts(state),
     }
+
+
+def _select_local_images(rollback: Rollback) -> dict[str, str]:
+    images = {}
+    for definition in rollback.command.services:
+        if (
+            definition.name in rollback.changes
+            and definition.image
+            and is_local_image(definition.image, definition.spec)
+        ):
+            images[definition.name] = definition.image
+    return images
 
 
 def _list_engine_hosts(state: ClusterState) -> list[str]:

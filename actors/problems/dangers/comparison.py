@@ -74,7 +74,7 @@ def _compare_with_old_release(sides: Sides, old: Former) -> Iterator[Danger]:
 
 
 def _shorten(dangers: list[Danger]) -> list[Danger]:
-    """Count the dangers beyond MAX_DANGERS. Those that need `confirm` are the last to be left out."""
+    """List at most MAX_DANGERS, and count the others. Dangers that need `confirm` are left out last."""
     if len(dangers) <= MAX_DANGERS:
         return dangers
     ordered = sorted(dangers, key=lambda danger: not danger.get("needs_confirm"))

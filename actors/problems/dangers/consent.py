@@ -1,4 +1,4 @@
-"""The one rule that says who is asked before a dangerous change.
+"""Decides who is asked before a dangerous change. This is the only such rule.
 
 - Terminals and the dashboard ask about every danger, because somebody is there to answer.
 - Without them, what the user has written continues, and the answer lists its dangers.

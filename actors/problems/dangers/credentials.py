@@ -23,7 +23,7 @@ _select_fields = attrgetter(
 
 
 def compare_credentials(sides: Sides, old: Former, successor: str) -> Iterator[Danger]:
-    """List the credentials that the `successor` of a service lacks, and those that go back to earlier values."""
+    """List the credentials that the `successor` of a service lacks, or that return to earlier values."""
     spec = sides.after[successor]
     if _select_fields(old.spec) == _select_fields(spec):
         return

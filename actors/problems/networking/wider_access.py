@@ -72,9 +72,9 @@ class AccessComparison:
             for port in list_own_ports(old):
                 own_ports.setdefault(_target_of(port), []).append((port.mode, self._address_of(port, old)))
         for port in ports:
-            own = own_ports.get(_target_of(port))
-            # The service's own past counts first, because after a swap, the number was another's.
-            earlier, address = own or self._earlier_ports.get(_number_of(port)), self._address_of(port, spec)
+            address = self._address_of(port, spec)
+            # The service's own past counts first, because after a swap, its number belonged to another service.
+            earlier = own_ports.get(_target_of(port)) or self._earlier_ports.get(_number_of(port))
             if earlier is None or is_loopback(address):
                 continue
             modes = {mode for mode, _ in earlier}
