@@ -52,7 +52,7 @@ def test_a_note_is_printed_when_it_becomes_true(shop):
     assert (released.stderr, "deployed" in released.stdout) == ("", True)
     assert "looking for" not in released.stdout
 
-    shop.write(web=web | {"volumes": ["./data:/data", "./logs:/logs"]})
+    shop.write(web=web | {"image": "app:2", "volumes": ["./data:/data", "./logs:/logs"]})
     assert shop.run("up").stderr == "raftyard: compose.yaml: ./data, ./logs are used in place\n"
     assert "used in place" in shop.run("plan up").stderr
     with pytest.raises(InvalidRequest):
