@@ -6,6 +6,22 @@
 
 The control loop compares the desired state with the observed state, proposes the difference, waits until it is
 applied, and compares again. It never remembers what it intended to do, so a leader can be lost at any point.
+
+The Raft behaviour is inherited from `Member` (member/member.py). Its `on_receive` passes each message to the handler
+for its class. A message without a handler is Raft's, and goes through `Member.step` to the pure core (raft/core.py):
+
+    message                                           sent by          handled in
+    PreVoteRequest, VoteRequest, their replies        other nodes      raft/elections.py
+    TimeoutNow                                        the leader       raft/elections.py
+    Append (entries or a heartbeat), AppendReply      other nodes      raft/replication.py
+    InstallSnapshot, InstallSnapshotReply             other nodes      raft/snapshots.py
+    ReadIndexRequest, ReadIndexReply                  other nodes      raft/read_index.py
+    Submit (a command for the log)                    the Cluster      member/proposer.py, then raft/replication.py
+    DescribeState (a linearizable read)               the Cluster      this file, then raft/read_index.py
+    TransferRequest                                   the Cluster      this file, then raft/changing.py
+    the election or heartbeat timeout                 its own timer    raft/elections.py, raft/replication.py
+
+Raft's results come back to this file as the `on_…` methods, such as `on_became_leader` and `on_applied`.
 """
 
 from __future__ import annotations
@@ -63,7 +79,7 @@ from .transport.host_table import HostTable, ReplicaSign
 
 
 class _Reconcile(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: something has changed. Compare once, however many changes there were."""
+    """To itself: run one round of the control loop, however many changes there were."""
 
 
 class Node(Member):
@@ -88,87 +104,87 @@ class Node(Member):
         """Distinguishes the cluster from earlier ones with the same ID."""
         own = self._hosts.own
         self.own_rules = commands.RULES if own is None else own.rules
-        """The newest rules that this process knows."""
+        """The newest log rules that this process knows."""
         self.state = ClusterState()
         self._cluster_machine = ClusterMachine(self.state, self)
         super().__init__(cluster, spec.name, storage, self._cluster_machine, config, link_policy, observe, under)
         self.spec = spec
         self.first_nodes = first_nodes
-        self.front_door = cluster_actor(cluster)
+        self._cluster_actor = cluster_actor(cluster)
         self.loop: ControlLoop | None = None
         self.addresses: tuple[NodeSpec, ...] = ()
-        """The addresses of the nodes in this process, from the front door."""
-        self._reconcile_sent = False
-        self._looked_index = 0
+        """The addresses of the nodes on each host, as reported by its Cluster actor."""
+        self._is_reconcile_queued = False
+        self._reconciled_index = 0
         """The last entry that the control loop has taken into account."""
         self._plans = Previews(self)
         self._relay = AgentRelay(self)
         self._views = NodeViews(self, self._relay)
         self._events = EventReports(self)
-        self._handing_over: dict[int, tuple[int, str]] = {}
-        """Requested leadership transfers: the sender's `ref` and name, by the `ref` of the core."""
-        self._handlers |= self._relay.handlers() | self._views.handlers() | self._events.handlers()
-        self._handlers.update(
-            {
-                _Reconcile: self._reconcile,
-                NodeAddresses: self._take_addresses,
-                ControlTick: self._tick,
-                ControlBeat: self._beat,
-                DescribeState: self._describe_state,
-                PlanRebalance: self._plan_rebalance,
-                TransferRequest: self._transfer,
-                PlanMore: self._plans.compute_step,
-                ForgetCopy: self._plans.copies.forget_copy,
-            }
-        )
+        self._transfers: dict[int, tuple[int, str]] = {}
+        """The leadership transfers in progress, by their `ref` in the core: the `ref` and name of the requester."""
+        for part in (self._relay, self._views, self._events):
+            self._handlers |= part.handlers()
+        self._handlers |= {
+            _Reconcile: self._on_reconcile,
+            NodeAddresses: self._on_addresses,
+            ControlTick: self._on_tick,
+            ControlBeat: self._on_beat,
+            DescribeState: self._on_describe_state,
+            PlanRebalance: self._on_plan_rebalance,
+            TransferRequest: self._on_transfer,
+            PlanMore: self._plans.compute_step,
+            ForgetCopy: self._plans.copies.forget_copy,
+        }
 
     # -- leading ---------------------------------------------------------------------------------------------
 
     def on_became_leader(self, term: int) -> None:
-        """Claim leadership at the front door, and start the control loop."""
+        """Announce the new leader to the Cluster actors, and start the control loop."""
         self.context.log.debug("became leader term=%d node=%s cluster=%s", term, self.node, self.cluster)
         self.context.emit("leader-elected", cluster=self.cluster, node=self.node, term=term)
-        self._tell_reliably(LeaderClaim(node=self.node, term=term))
-        self._events.reported_index = self._looked_index = 0
+        self._broadcast_reliably(LeaderClaim(node=self.node, term=term))
+        self._events.reported_index = self._reconciled_index = 0
         self.loop = ControlLoop(self, term)
         self.loop.start()
 
     def on_stepped_down(self, term: int, reason: str) -> None:
-        """Drop everything that only a leader needs. The next leader determines it again."""
+        """Drop everything that only a leader needs. The next leader derives it from the log."""
         self.context.log.debug("stepped down term=%d node=%s reason=%r", term, self.node, reason)
         self.context.emit("leader-stepped-down", cluster=self.cluster, node=self.node, term=term, reason=reason)
-        self._tell_reliably(LeaderResigned(node=self.node, term=term, reason=reason))
+        self._broadcast_reliably(LeaderResigned(node=self.node, term=term, reason=reason))
         self.loop = None
-        self._handing_over.clear()
+        self._transfers.clear()
 
     @property
     def known_rules(self) -> int:
-        """The newest rules that all hosts know. Only cluster 0's log says which hosts there are, so other clusters
-        follow it."""
+        """The newest log rules that all hosts know. Only cluster 0's log lists the hosts, so other clusters rely on
+        that list."""
         if self.cluster != "0" and self._hosts.me:
             return self._hosts.hosts.rules
         return min([self.own_rules, *[host.rules for host in self.state.hosts.all]])
 
     @property
     def founder(self) -> str:
-        """The ID of the first host, which nodes there do not have in their records. Empty if it is the only one."""
+        """The ID of the first host, or nothing if it is the only one. Its nodes are recorded without a host ID."""
         return self._hosts.hosts.founder
 
     @property
     def worker_hosts(self) -> frozenset[str]:
-        """The hosts whose nodes never vote. Other clusters follow cluster 0. Nodes of nested ones are replicas."""
+        """The hosts whose nodes never vote, according to cluster 0. A nested cluster has none, because its nodes are
+        replicas of its parent."""
         if self._under is not None:
             return frozenset()
         hosts = self.state.hosts if self.cluster == "0" else self._hosts.hosts
         return hosts.workers
 
     def replica_sign(self, host_id: str) -> ReplicaSign | None:
-        """Return what this host has heard of the replicas on another host, without the help of that host's server."""
+        """Return the last sign of life from the replicas on another host, which arrives even if its server is down."""
         return self._hosts.replica_signs.get(host_id or self.founder)
 
     @property
     def host_conditions(self) -> Mapping[str, tuple[Condition, ...]]:
-        """The conditions of hosts, by the `host_id` of their nodes. For a nested cluster, its parent heeds them."""
+        """The conditions of hosts, by the `host_id` of their nodes. Empty if nested: the parent reacts to them."""
         conditions = {} if self.is_nested else self._hosts.conditions
         return {"" if host == self.founder else host: own for host, own in conditions.items()}
 
@@ -176,31 +192,31 @@ class Node(Member):
         """Return the IP address of a node's host. Empty if there is only one host."""
         return self._hosts.address_of(host_id or self.founder)
 
-    def _tell_reliably(self, message: Message) -> None:
-        """Send a message to all front doors. The front door on this host gets it even if its mailbox is full."""
-        front_door, *others = self._front_doors()
-        send_reliably(self.context, front_door, message)
+    def _broadcast_reliably(self, message: Message) -> None:
+        """Broadcast a message. The Cluster on this host gets it even if its mailbox is full."""
+        local, *others = self._list_cluster_actors()
+        send_reliably(self.context, local, message)
         for other in others:
             self.context.send(other, message)
 
-    def tell_front_doors(self, message: Message) -> None:
-        """Send a message to the front doors on all hosts."""
-        for front_door in self._front_doors():
-            self.context.send(front_door, message)
+    def broadcast(self, message: Message) -> None:
+        """Send a message to the Cluster actor on every host."""
+        for address in self._list_cluster_actors():
+            self.context.send(address, message)
 
-    def tell_view(self, view: LeaderView) -> None:
-        """Send the view of the cluster to the front doors on all hosts. Workers receive no secrets."""
-        workers = [f"{self.front_door}@{host}" for host in self.worker_hosts]
+    def publish_view(self, view: LeaderView) -> None:
+        """Send the leader's view to the Cluster actor on every host. Workers receive no secrets."""
+        workers = [f"{self._cluster_actor}@{host}" for host in self.worker_hosts]
         tokens = tuple([replace(token, proof_key="") for token in view.tokens])
         public = replace(view, hosts=view.hosts.without_secrets(), tokens=tokens, sites=without_hashes(view.sites))
-        for front_door in self._front_doors():
-            self.context.send(front_door, public if front_door in workers else view)
+        for address in self._list_cluster_actors():
+            self.context.send(address, public if address in workers else view)
 
-    def _front_doors(self) -> list[str]:
-        return [self.front_door, *[f"{self.front_door}@{host}" for host in self._hosts.others]]
+    def _list_cluster_actors(self) -> list[str]:
+        return [self._cluster_actor, *[f"{self._cluster_actor}@{host}" for host in self._hosts.others]]
 
     def on_storage_failed(self, reason: str, is_damaged: bool) -> None:
-        """Stop. The Host restarts this node, or the front door reports what is damaged."""
+        """Stop. The Host restarts this node, or the Cluster reports what is damaged."""
         failure = NodeFailed(cluster=self.cluster, node=self.node, reason=reason, is_damaged=is_damaged)
         send_reliably(self.context, HOST, failure)
         self.context.stop()
@@ -220,33 +236,34 @@ class Node(Member):
             self.look_again()
 
     def look_again(self, *, is_news: bool = True) -> None:
-        """Request a round of the control loop. Several requests result in a single round. News also ends its rest."""
+        """Request a round of the control loop. Several requests result in a single round. With `is_news`, an idle loop
+        also resumes its regular ticks."""
         if is_news and self.loop is not None:
             self.loop.term.ticks.wake()
-        if not self._reconcile_sent:
-            self._reconcile_sent = True
+        if not self._is_reconcile_queued:
+            self._is_reconcile_queued = True
             self.to_self(_Reconcile())
 
     def look_later(self, delay_ns: int) -> Timer:
         """Request a round of the control loop after a delay."""
         return self.context.after_ns(delay_ns, _Reconcile())
 
-    def _reconcile(self, _: _Reconcile) -> None:
-        self._reconcile_sent = False
+    def _on_reconcile(self, _: _Reconcile) -> None:
+        self._is_reconcile_queued = False
         if self.loop is not None:
-            if self.applied == self.raft.commit_index:  # Otherwise, there are more changes than this can detect.
-                self._looked_index = self.applied
+            if self.applied == self.raft.commit_index:  # Otherwise, this round does not see all committed changes.
+                self._reconciled_index = self.applied
             self.loop.reconcile()
 
-    def _take_addresses(self, message: NodeAddresses) -> None:
+    def _on_addresses(self, message: NodeAddresses) -> None:
         self.addresses = (*self.addresses, *message.nodes)  # Each host sends its own.
         self.look_again()
 
-    def _tick(self, tick: ControlTick) -> None:
+    def _on_tick(self, tick: ControlTick) -> None:
         if self.loop is not None and self.loop.term.number == tick.term:
             self.loop.tick()
 
-    def _beat(self, beat: ControlBeat) -> None:
+    def _on_beat(self, beat: ControlBeat) -> None:
         if self.loop is not None and self.loop.term.number == beat.term:
             self.loop.controllers.heartbeats.send_beats(beat.start)
 
@@ -256,7 +273,7 @@ class Node(Member):
                 self.loop.on_accepted(proposal)
 
     def on_refused(self, refusal: Refused) -> None:
-        transfer = self._handing_over.pop(refusal.ref, None)
+        transfer = self._transfers.pop(refusal.ref, None)
         if transfer is not None:
             ref, reply_to = transfer
             self.context.send(reply_to, NodeAnswer(ref=ref, node=self.node, error=refusal.reason))
@@ -270,29 +287,30 @@ class Node(Member):
         entries that need no round of the loop."""
         outcome, self._cluster_machine.outcome = self._cluster_machine.outcome, None
         if outcome is not None and (outcome.events or outcome.assignments):
-            self.count_costly_entry(rows=self.state.count_tasks())
+            self.snapshot_policy.count_costly_entry(rows=self.state.count_tasks())
         if self.loop is None:
             return
         if outcome is not None and outcome.queue and (call := outcome.call) and call.executed_index is not None:
-            self._tell_finished((call.id, *call.absorbed))
-        if self._looked_index == index - 1 and (outcome is None or outcome.changed_nothing):
-            self._looked_index = index
+            self._announce_executed((call.id, *call.absorbed))
+        if self._reconciled_index == index - 1 and (outcome is None or outcome.changed_nothing):
+            self._reconciled_index = index
 
     def on_slice_applied(self) -> None:
         """On the leader, report the new events, and request a round of the loop if the state has changed."""
         if self.loop is not None:
             if self.loop.term.is_caught_up:
                 self._events.report_new()
-            if self._looked_index != self.applied or self.loop.has_proposed:
+            if self._reconciled_index != self.applied or self.loop.has_proposed:
                 self.look_again()
 
-    def _tell_finished(self, calls: tuple[str, ...]) -> None:
-        """Tell the front doors that these calls were executed, for the clients that wait."""
+    def _announce_executed(self, calls: tuple[str, ...]) -> None:
+        """Announce that these service calls were executed, so that waiting clients get their answers."""
         newest = self.answer_to(CALL.about, calls[0])
-        for front_door in self._front_doors():
-            self.send_after_slice(front_door, CallsFinished(calls=calls, newest=newest))
+        for address in self._list_cluster_actors():
+            self.send_after_slice(address, CallsFinished(calls=calls, newest=newest))
 
     def answer_to(self, about: str, name: str | None) -> Any:
+        """Answer a question from the current state. None if this version does not know the question."""
         with suppress(UnknownQuestion):
             return self._answer(Question(about=about, name=name))
         return None
@@ -321,7 +339,7 @@ class Node(Member):
 
     @property
     def capacity(self) -> int:
-        """The slots that were agreed on, as far as this node knows, or those that it was started with."""
+        """The number of slots that the log gives this node or, until that is known, the number it was started with."""
         record = self.state.node(self.node)
         agreed = None if record is None else record.capacity
         if self.member_state == "WORKER":
@@ -355,13 +373,15 @@ class Node(Member):
                 return spec.address
         return node
 
-    def _describe_state(self, question: DescribeState) -> None:
-        """Answer a question of a front door, once Raft has confirmed that this node still leads."""
+    def _on_describe_state(self, question: DescribeState) -> None:
+        """Answer a question from a Cluster actor, once Raft has confirmed that this node still leads."""
         asked = question.question
         is_copy = asked.about == COPY.about
+        # A plan or a new copy of the state takes many turns, so it is queued.
+        is_slow = asked.about == PLAN.about or (is_copy and asked.name is None)
 
         def read(error: str | None) -> None:
-            if error is None and (asked.about == PLAN.about or (is_copy and asked.name is None)):
+            if error is None and is_slow:
                 self._plans.queue_plan(question)
                 return
             reply = NodeAnswer(ref=question.ref, node=self.node, error=error)
@@ -377,7 +397,7 @@ class Node(Member):
 
         self.read(read)
 
-    def _plan_rebalance(self, request: PlanRebalance) -> None:
+    def _on_plan_rebalance(self, request: PlanRebalance) -> None:
         def read(error: str | None) -> None:
             if error is None:
                 self._plans.queue_plan(request)
@@ -386,10 +406,10 @@ class Node(Member):
 
         self.read(read)
 
-    def _transfer(self, request: TransferRequest) -> None:
+    def _on_transfer(self, request: TransferRequest) -> None:
         ref = self.new_ref()
         if request.reply_to is not None:
-            self._handing_over[ref] = (request.ref, request.reply_to)
+            self._transfers[ref] = (request.ref, request.reply_to)
         target = None if request.target is None else self.id_of(request.target)
         self.step(TransferLeadership(target=target, ref=ref))
 
@@ -399,7 +419,7 @@ class Node(Member):
 
 
 class VoterOfMany(Node):
-    """One of the first voters of a cluster with many nodes in this process. Its heartbeats must not wait until
-    thousands of others have had their turn."""
+    """One of the first voters of a cluster with many nodes in this process. It is scheduled first, so that its
+    heartbeats do not wait for the turns of thousands of other actors."""
 
     is_urgent = True

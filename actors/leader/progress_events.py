@@ -60,4 +60,4 @@ class ProgressEvents(Controller):
             all=None if self._has_reported else names,
         )
         self._has_reported = True
-        self.leader.tell_front_doors(message)
+        self.leader.broadcast(message)

@@ -115,7 +115,7 @@ class ViewPublisher(Controller):
         )
         if view != self._view:
             self._view = view
-            leader.tell_view(view)
+            leader.publish_view(view)
 
 
 def child_clusters(state: ClusterState) -> tuple[ChildCluster, ...]:

@@ -6,8 +6,10 @@ machines.
 
     mailbox ──event──> Raft.step ──Ready──> save, send through Links, apply, answer reads, set the timer
 
-Storage that completes immediately (memory) is called in the handler. Slower storage is accessed through a Disk.
-Messages that depend on durable data are held back until the Disk has stored it, and everything else continues.
+In-memory storage is called directly. Slower storage belongs to a Disk actor: messages that depend on a write wait until
+the Disk has made it durable, and everything else continues.
+
+proposer.py batches the commands of clients, and snapshot_policy.py decides when to take a snapshot.
 """
 
 from __future__ import annotations
@@ -63,6 +65,7 @@ from .disk import (
 )
 from .pending_reads import PendingReads
 from .proposer import Flush, Proposer
+from .snapshot_policy import SnapshotPolicy
 from .state_machine import CannotRun
 
 __all__ = ["Member", "Observer"]
@@ -71,19 +74,9 @@ __all__ = ["Member", "Observer"]
 # next ones.
 APPLY_SLICE = 64
 APPLY_SLICE_BYTES = 48_000
-SENDING_PATIENCE = 4
-"""While a follower receives a snapshot, the next one is delayed until the log has grown to this many times the usual
-size."""
-MIN_COSTLY_ENTRIES = 200
-BYTES_PER_COSTLY_ENTRY = 4096
-"""A restart applies every entry after the last snapshot again, so costly entries make the next snapshot due early. A
-large state waits for one of them per page of its last snapshot. A commit writes at least a page, too, so these
-snapshots write about as much as the log does at most."""
-ROWS_PER_COSTLY_ENTRY = 10
-"""A state can also have grown far beyond its last snapshot. Encoding it takes time and memory for each row."""
 APPLIED_AT_ONCE_BYTES = 500
-"""A larger entry, such as a plan, is applied in a turn of its own, for which heartbeats do not wait."""
-EARLY_LIMIT = 1000
+"""A larger entry, such as a plan, is applied in a separate turn, so that it does not delay heartbeats."""
+MAX_EARLY_MESSAGES = 1000
 """The maximum number of messages that wait while a member reads its storage."""
 
 Observer = Callable[[Raft, Any, Ready], None]
@@ -116,9 +109,9 @@ class _Deadline(Message, frozen=True, kw_only=True, gc=False):
 class Member(Proposer):
     """A member of a cluster's consensus, with its storage, its state machine and its outgoing links.
 
-    `storage` survives the actor, and a restarted member loads from it. It can also be the name of the Disk that
-    contains it, created with this actor as its owner. `observe` receives every (core, event, ready) for tests and
-    checkers. `under` are the links that carry those of a nested cluster's member.
+    `storage` outlives the actor, and a restarted member loads from it. It can also be the name of a Disk whose owner is
+    this actor. `observe` is called with the core, the event and the `Ready` of every step, for tests and checkers. In a
+    nested cluster, `under` describes the parent's links, which carry the member's messages.
     """
 
     # Python calls the methods of an object more slowly if its __dict__ has 30 attributes or more. A Node has over 60.
@@ -127,34 +120,28 @@ class Member(Proposer):
         "_answering",
         "_applying",
         "_bytes_applied",
-        "_bytes_at_snapshot",
         "_committed",
         "_config",
-        "_costly_entries",
-        "_due_bytes",
-        "_due_costly_entries",
-        "_due_index",
-        "_early",
-        "_forgiven",
+        "_early_messages",
+        "_extension",
         "_handlers",
         "_has_failed",
-        "_is_due_early",
         "_is_held",
         "_last_written",
         "_link_policy",
+        "_links",
         "_observe",
         "_outcomes",
         "_reads",
         "_save",
-        "_saving",
         "_sessions",
+        "_snapshot_encoder",
         "_stalled",
         "_storage",
-        "_taking",
         "_timer",
         "_timer_ns",
         "_under",
-        "_wires",
+        "_unsaved_snapshots",
         "applied",
         "cluster",
         "entry_term",
@@ -162,11 +149,12 @@ class Member(Proposer):
         "is_running",
         "node",
         "raft",
+        "snapshot_policy",
     )
 
     mailbox_capacity = 20_000
     mend = MEND_NODE
-    """What to do if the member can no longer take part."""
+    """The advice for users if the member can no longer take part."""
 
     def __init__(
         self,
@@ -188,60 +176,62 @@ class Member(Proposer):
         self.incarnation = 0
         """The number of this incarnation, counted by its storage."""
         self.applied = 0
+        """The index of the last entry that was applied."""
         self.entry_term = 0
+        """The term of the entry that is being applied."""
         self._storage = storage
         self._save: Callable[[Persist], None] = self._send_to_disk if isinstance(storage, str) else storage.save
         """Pass a write to the storage. If that completes immediately, everything is saved when this returns."""
         self._after_durable: deque[tuple[int, tuple[PeerMessage, ...]]] = deque()
+        """Messages that wait for a write, each group with the sequence number of its write."""
         self._sessions = self.sessions_for(machine)
         self._config = config
         self._link_policy = link_policy
         self._under = under
         self._observe = observe
-        self._wires: dict[str, str] = {}
+        self._links: dict[str, str] = {}
+        """The actor names of the outgoing links, by peer."""
         self._outcomes: list[tuple[str, Message]] = []
         self._committed: deque[Apply] = deque()
+        """Entries that are committed, but not applied yet."""
         self._applying = False
-        self._saving: deque[SnapshotTaken | SnapshotInstalled] = deque()
-        """Events for the core once the snapshots in progress are durable."""
-        self._taking: Generator[None, None, bytes] | None = None
+        self._unsaved_snapshots: deque[SnapshotTaken | SnapshotInstalled] = deque()
+        """The events to pass to the core once the snapshots that are being written are durable."""
+        self._snapshot_encoder: Generator[None, None, bytes] | None = None
+        """The encoder of the snapshot that is being taken, if there is one."""
         self._is_held = False
         self._bytes_applied = 0
-        self._bytes_at_snapshot = 0
-        self._due_index = self._due_bytes = 0
-        """No snapshot can be due before one of these is reached, because they only grow."""
-        self._costly_entries, self._due_costly_entries = 0, MIN_COSTLY_ENTRIES
-        self._is_due_early = False
+        self.snapshot_policy = SnapshotPolicy(config)
         self._reads = PendingReads()
         self._answering = False
         self._timer: Timer | None = None
         self._timer_ns = NEVER_NS
         """When the timer fires. NEVER_NS without a timer."""
         self._stalled = 0, 0
-        """For how long the process had not run in total when the last two timers were set. The leader was last heard
-        after the first of them."""
+        """The total time for which the process had stalled, as read when each of the last two timers was set. The
+        leader's last message arrived after the first reading."""
         self._last_written = 0
         """The last index that was passed to the storage."""
-        self._forgiven = -1, 0
-        """A deadline that was reached late, and how much longer this member has waited for its leader since."""
+        self._extension = -1, 0
+        """The last deadline that was extended because of a stall, and by how much in total."""
         self._has_failed = False
-        self._early: list[Any] = []
+        self._early_messages: list[Any] = []
         self._handlers: dict[type, Callable[[Any], Any]] = {
             Submit: self._submit,
             Flush: self._flush,
             _ApplyMore: self._apply_more,
             _AnswerCommand: self._answer_command,
             _AnswerMore: self._answer_more,
-            _Deadline: self._deadline,
-            _SnapshotMore: self._take_slice,
-            StorageWritten: self._written,
-            SnapshotSaved: self._snapshot_saved,
-            SnapshotRead: self._snapshot_read,
-            DiskFailed: self._disk_failed,
-            Terminated: self._wire_ended,
+            _Deadline: self._on_deadline,
+            _SnapshotMore: self._continue_snapshot,
+            StorageWritten: self._on_written,
+            SnapshotSaved: self._on_snapshot_saved,
+            SnapshotRead: self._on_snapshot_read,
+            DiskFailed: self._on_disk_failed,
+            Terminated: self._on_link_ended,
         }
 
-    # -- life ------------------------------------------------------------------------------------------------
+    # -- lifecycle -------------------------------------------------------------------------------------------
 
     def on_start(self) -> None:
         """Load the stored data, and set the first deadline."""
@@ -249,14 +239,14 @@ class Member(Proposer):
             self.context.send(self._storage, Load(life=self.context.incarnation))
             return
         try:
-            self._begin(self._storage.load(), self._storage.start(self.context.incarnation))
+            self._start_core(self._storage.load(), self._storage.start(self.context.incarnation))
         except CannotRun as stopped:
             self._fail(str(stopped), is_damaged=not stopped.may_pass)
 
-    def _begin(self, restored: Restored, incarnation: int) -> None:
+    def _start_core(self, restored: Restored, incarnation: int) -> None:
         self.incarnation = incarnation
         if restored.snapshot is not None:
-            self._become(restored.snapshot)
+            self._restore_snapshot(restored.snapshot)
         self.raft = Raft(
             member=restored.member or self.node,
             cluster=self.cluster,
@@ -270,11 +260,11 @@ class Member(Proposer):
         self.is_running = True
         self._last_written = self.raft.last_index
         self._stalled = 0, self.context.system.stalled_ns
-        self._arm(self.raft.deadline_ns)
+        self._reset_timer(self.raft.deadline_ns)
         self.on_running()
 
     def on_receive(self, message: Any) -> Any:
-        """Pass messages from peers to the core, and all others to their handlers."""
+        """Pass a message to the handler for its class. Raft's messages have none, and go to the core."""
         try:
             if not self.is_running:
                 return self._receive_while_not_running(message)
@@ -289,16 +279,16 @@ class Member(Proposer):
         """Hold messages back until the storage has been read. Excess messages are dropped, because peers and clients
         repeat them."""
         if type(message) is StorageLoaded and message.life == self.context.incarnation:
-            self._begin(message.restored, message.incarnation)
-            early, self._early = self._early, []
+            self._start_core(message.restored, message.incarnation)
+            early, self._early_messages = self._early_messages, []
             for waiting in early:
                 self.on_receive(waiting)
         elif type(message) is DiskFailed:
-            self._disk_failed(message)
-        elif not self._has_failed and len(self._early) < EARLY_LIMIT:
-            self._early.append(message)
+            self._on_disk_failed(message)
+        elif not self._has_failed and len(self._early_messages) < MAX_EARLY_MESSAGES:
+            self._early_messages.append(message)
 
-    def _disk_failed(self, message: DiskFailed) -> None:
+    def _on_disk_failed(self, message: DiskFailed) -> None:
         """End this incarnation, because it is unknown which data is durable. The next one reads what is left."""
         if message.life in (0, self.context.incarnation) and not self._has_failed:
             self._fail(message.reason, message.is_damaged)
@@ -337,7 +327,7 @@ class Member(Proposer):
         """Voters or learners changed. `self.raft.membership` contains their IDs."""
 
     def on_restored(self) -> None:
-        """The state was replaced by that of a snapshot, at the start or because the leader sent one."""
+        """The state was restored from a snapshot, at the start or because the leader sent one."""
 
     def on_slice_applied(self) -> None:
         """Some committed entries have been applied."""
@@ -368,32 +358,32 @@ class Member(Proposer):
 
     def _carry_out(self, ready: Ready) -> None:
         """Save, send, apply and notify, in the order that `Ready` requires."""
-        tells = ready.tells
-        if tells and ready.install is not None:
+        has_notifications = ready.tells
+        if has_notifications and ready.install is not None:
             self._install(ready.install)
         persist = ready.persist
         if persist is not None:
             self._save(persist)
             if persist.hard_state is not None or persist.first_index <= self._last_written:
-                self._tell_promises(persist)
+                self._emit_write_events(persist)
             self._last_written = persist.done.index
             if ready.send_after_durable:
                 self._after_durable.append((persist.done.sequence, ready.send_after_durable))
         if ready.send:
             self._to_peers(ready.send)
-        if tells:
-            self._tell(ready)
+        if has_notifications:
+            self._notify_before_applying(ready)
         if ready.apply is not None:
             self._committed.append(ready.apply)
             if not self._applying:
                 self.apply_soon(ready.apply)
-        if tells:
-            self._tell_after_applying(ready)
+        if has_notifications:
+            self._notify_after_applying(ready)
         if ready.deadline_ns < self._timer_ns:
-            self._arm(ready.deadline_ns)
+            self._reset_timer(ready.deadline_ns)
 
-    def _tell_promises(self, persist: Persist) -> None:
-        """Report votes in the event log, and uncommitted entries that the leader has replaced."""
+    def _emit_write_events(self, persist: Persist) -> None:
+        """Emit an event for a vote, and for uncommitted entries that the leader has replaced."""
         state, first, last = persist.hard_state, persist.first_index, self._last_written
         if state is not None and state.voted_for == self.raft.member:
             self._emit("election-started", state.term)
@@ -405,18 +395,18 @@ class Member(Proposer):
     def _emit(self, kind: str, term: int, **data: Any) -> None:
         self.context.emit(kind, cluster=self.cluster, node=self.node, term=term, **data)
 
-    def _tell(self, ready: Ready) -> None:
-        """Notify the subclass of new roles and of the fate of proposals, before the entries take effect."""
+    def _notify_before_applying(self, ready: Ready) -> None:
+        """Notify the subclass of new roles and of accepted and refused proposals, before the entries take effect."""
         if ready.changes:
-            self._tell_changes(ready.changes)
+            self._notify_of_changes(ready.changes)
         if ready.refused:
-            self._tell_refused(ready.refused)
+            self._report_refusals(ready.refused)
         if ready.accepted:
             self.on_accepted(ready.accepted)
 
-    def _tell_after_applying(self, ready: Ready) -> None:
+    def _notify_after_applying(self, ready: Ready) -> None:
         """Step down and answer reads, after the entries were applied. Reads need those entries, and a leader that
-        commits its own removal is the only one who reports it."""
+        commits its own removal must report that before it steps down."""
         for change in ready.changes:
             if isinstance(change, SteppedDown):
                 self.on_stepped_down(change.term, change.reason)
@@ -431,7 +421,7 @@ class Member(Proposer):
         assert isinstance(self._storage, str), "the Disk's name"
         self.context.send(self._storage, Save(life=self.context.incarnation, persist=persist))
 
-    def _written(self, message: StorageWritten) -> None:
+    def _on_written(self, message: StorageWritten) -> None:
         """Send the messages that waited for the Disk to sync, in order."""
         if message.life != self.context.incarnation:
             return
@@ -440,7 +430,7 @@ class Member(Proposer):
             self._to_peers(waiting.popleft()[1])
         self.step(message.done)
 
-    def _tell_changes(self, changes: tuple[Any, ...]) -> None:
+    def _notify_of_changes(self, changes: tuple[Any, ...]) -> None:
         for change in changes:
             match change:
                 case BecameLeader(term=term):
@@ -451,24 +441,25 @@ class Member(Proposer):
                     self.on_membership_changed()
 
     def to_self(self, message: Message) -> None:
-        """Continue work with the next message, which must not be lost, because the member would wait for it forever."""
+        """Continue work in a later turn. This message is never dropped, or the member would wait for it forever."""
         self.context.continue_with(message)
 
     # -- deadlines -------------------------------------------------------------------------------------------
 
-    def _arm(self, deadline_ns: int) -> None:
-        """Keep a single timer for the earliest deadline. If it fires too early, it is set again, so most changes cost
-        nothing."""
+    def _reset_timer(self, deadline_ns: int) -> None:
+        """Move the timer to an earlier deadline. Later deadlines need no call: the timer fires too early, and is set
+        again then."""
         if self._timer is not None:
             self._timer.cancel()
         self._set_timer(deadline_ns)
 
     def _set_timer(self, deadline_ns: int) -> None:
         stalled_ns = self.context.system.stalled_ns
-        self._timer_ns, self._stalled = deadline_ns, (self._stalled[1], stalled_ns)
+        self._timer_ns = deadline_ns
+        self._stalled = self._stalled[1], stalled_ns
         self._timer = self.context.after_ns(max(0, deadline_ns - self.context.now_ns()), _Deadline())
 
-    def _deadline(self, _: _Deadline) -> None:
+    def _on_deadline(self, _: _Deadline) -> None:
         now_ns, set_for_ns = self.context.now_ns(), self._timer_ns
         self._timer, self._timer_ns = None, NEVER_NS
         deadline_ns = self.raft.deadline_ns
@@ -476,47 +467,49 @@ class Member(Proposer):
             self._set_timer(deadline_ns)
             return
         lost_ns = max(now_ns - set_for_ns, self.context.system.stalled_ns - self._stalled[0])
-        if lost_ns > self._config.heartbeat_ms * NS_PER_MS and (more_ns := self._forgive(deadline_ns, lost_ns)):
+        has_stalled = lost_ns > self._config.heartbeat_ms * NS_PER_MS
+        more_ns = self._extend_deadline(deadline_ns, lost_ns) if has_stalled else 0
+        if more_ns:
             self._set_timer(now_ns + more_ns)
         else:
             self.step(DeadlineReached())
 
-    def _forgive(self, deadline_ns: int, lost_ns: int) -> int:
+    def _extend_deadline(self, deadline_ns: int, lost_ns: int) -> int:
         """Return how much longer to wait for the leader after this member could not run for some time. The leader may
         be in the same process, and its heartbeats in the queue. A leader does not wait, because the others need its
         heartbeats."""
         if self.raft.is_leader:
             return 0
-        known_ns, given_ns = self._forgiven
+        known_ns, given_ns = self._extension
         given_ns = given_ns if known_ns == deadline_ns else 0
         more_ns = min(lost_ns, self._config.election_max_ms * NS_PER_MS - given_ns)
-        self._forgiven = deadline_ns, given_ns + more_ns
+        self._extension = deadline_ns, given_ns + more_ns
         return more_ns
 
     # -- links -----------------------------------------------------------------------------------------------
 
     def _to_peer(self, peer: str, message: Any) -> None:
         """Send through the link to `peer`, which is created when it is first needed."""
-        wire = self._wires.get(peer)
-        if wire is None:
-            wire = self._open_wire(peer)
-        self.context.send(wire, message)
+        link = self._links.get(peer)
+        if link is None:
+            link = self._open_link(peer)
+        self.context.send(link, message)
 
     def _to_peers(self, messages: tuple[PeerMessage, ...]) -> None:
         """Send the core's messages in order."""
-        send, wires = self.context.send, self._wires
+        send, links = self.context.send, self._links
         for message in messages:
-            send(wires.get(message.to) or self._open_wire(message.to), message)
+            send(links.get(message.to) or self._open_link(message.to), message)
 
-    def _open_wire(self, peer: str) -> str:
+    def _open_link(self, peer: str) -> str:
         """Start the link to a node, given by its name or by its ID as a member, and return the link's name."""
         name = name_of(peer)
-        wire = link_actor(self.cluster, self.node, name)
-        if not self.context.is_alive(wire):
+        link = link_actor(self.cluster, self.node, name)
+        if not self.context.is_alive(link):
             try:
                 self.context.spawn(
                     Link,
-                    wire,
+                    link,
                     self.cluster,
                     self.node,
                     name,
@@ -525,17 +518,17 @@ class Member(Proposer):
                     parent=cluster_actor(self.cluster),
                 )
             except NameTaken:
-                pass  # The front door was faster, because a link was cut before anyone had used it.
+                pass  # The Cluster has started it first, because a link was cut before anyone had used it.
             except SystemClosed:
-                return wire  # Links end before nodes. Messages in between reach nobody.
-        self._wires[peer] = wire
-        self.context.watch(wire)
-        return wire
+                return link  # Links end before nodes. Messages in between reach nobody.
+        self._links[peer] = link
+        self.context.watch(link)
+        return link
 
-    def _wire_ended(self, message: Terminated) -> None:
+    def _on_link_ended(self, message: Terminated) -> None:
         """Forget a link that has ended with its target. If a node with that name returns, it gets a new link."""
         if message.reason != "crashed":
-            self._wires = {peer: wire for peer, wire in self._wires.items() if wire != message.name}
+            self._links = {peer: link for peer, link in self._links.items() if link != message.name}
 
     def id_of(self, node: str) -> str:
         """Return the current ID of a node as a member, or its name if it has none."""
@@ -545,9 +538,10 @@ class Member(Proposer):
     # -- applying entries ------------------------------------------------------------------------------------
 
     def apply_soon(self, committed: Apply) -> None:
-        """Apply these entries, which nothing precedes, now or in another turn."""
+        """Apply the oldest committed entries now or, if one of them is large, in a separate turn."""
         payloads = committed.payloads
-        if (len(payloads[0]) if len(payloads) == 1 else max(map(len, payloads))) > APPLIED_AT_ONCE_BYTES:
+        largest_bytes = len(payloads[0]) if len(payloads) == 1 else max(map(len, payloads))
+        if largest_bytes > APPLIED_AT_ONCE_BYTES:
             self._applying = True
             self.to_self(_ApplyMore())
         else:
@@ -558,11 +552,12 @@ class Member(Proposer):
         self._apply_slice()
 
     def _apply_slice(self) -> None:
-        if self._taking is not None or self._is_held:
+        if self._snapshot_encoder is not None or self._is_held:
             return  # A snapshot or copy must reflect a single moment. When it is complete, it calls this again.
         committed = self._committed
-        last, full = self.applied + APPLY_SLICE, self._bytes_applied + APPLY_SLICE_BYTES
-        while committed and self.applied < last and self._bytes_applied < full:
+        max_index = self.applied + APPLY_SLICE
+        max_bytes = self._bytes_applied + APPLY_SLICE_BYTES
+        while committed and self.applied < max_index and self._bytes_applied < max_bytes:
             chunk = committed[0]
             index, payloads = self.applied + 1, chunk.payloads
             position = index - chunk.first_index
@@ -583,11 +578,12 @@ class Member(Proposer):
                 self.context.send(to, outcome)
         if self._reads.ready:
             self._answer_reads()
-        committed = self._committed
-        may_be_due = self.applied >= self._due_index or self._bytes_applied >= self._due_bytes
-        if (may_be_due or self._is_due_early) and self._is_snapshot_due():
-            self._take_snapshot()
-        if committed and self._taking is None:
+        policy = self.snapshot_policy
+        if self.applied >= policy.due_index or self._bytes_applied >= policy.due_bytes or policy.is_due_early:
+            is_idle = self._snapshot_encoder is None and not self._unsaved_snapshots
+            if is_idle and policy.is_due(self.raft, self.applied, self._bytes_applied):
+                self._take_snapshot()
+        if self._committed and self._snapshot_encoder is None:
             self._applying = True
             self.to_self(_ApplyMore())
 
@@ -595,20 +591,21 @@ class Member(Proposer):
         self.applied = index
         self._bytes_applied += len(payload)
         if payload < FIRST_APPLICATION:
-            return
+            return  # The first byte marks Raft's own entries, which the state machine does not see.
         self.entry_term = term
-        self._has_applied(index, term, payload, self._sessions.apply(index, payload))
+        self._answer_client(index, term, payload, self._sessions.apply(index, payload))
 
-    def _has_applied(self, index: int, term: int, payload: bytes, applied: Applied) -> None:
+    def _answer_client(self, index: int, term: int, payload: bytes, applied: Applied) -> None:
         """Answer the client of a command, if it was sent to this member."""
-        if applied.session and self._waiting:
-            key = applied.session, applied.sequence
-            waiting = self._waiting.get(key)
+        key = applied.session, applied.sequence
+        waiting = self._waiting.get(key) if applied.session and self._waiting else None
+        if waiting is not None:
+            client, accepted_term, checksum, question = waiting
             # An entry of an earlier term may have the same number as another command, whose own entry is still to
             # come.
-            if waiting is not None and (waiting[1] == term or crc32(sessions.decode(payload)[3]) == waiting[2]):
+            if accepted_term == term or crc32(sessions.decode(payload)[3]) == checksum:
                 del self._waiting[key]
-                question, is_long = waiting[3], len(payload) >= APPLY_SLICE_BYTES
+                is_long = len(payload) >= APPLY_SLICE_BYTES
                 outcome = Outcome(
                     session=applied.session,
                     sequence=applied.sequence,
@@ -618,9 +615,9 @@ class Member(Proposer):
                     answer=None if question is None or is_long else self.answer_to(*question),
                 )
                 if question is not None and is_long:  # The answer takes even longer than the command did.
-                    self.to_self(_AnswerCommand(to=waiting[0], outcome=outcome, question=question))
+                    self.to_self(_AnswerCommand(to=client, outcome=outcome, question=question))
                 else:
-                    self.send_after_slice(waiting[0], outcome)
+                    self.send_after_slice(client, outcome)
         self.on_applied(index, term, applied)
 
     def _answer_command(self, late: _AnswerCommand) -> None:
@@ -634,10 +631,10 @@ class Member(Proposer):
         """Answer a question from the current state of the machine."""
 
     def hold_applying(self) -> None:
-        """Stop applying entries until `go_on_applying`. Everything else continues."""
+        """Stop applying entries until `resume_applying`. Everything else continues."""
         self._is_held = True
 
-    def go_on_applying(self) -> None:
+    def resume_applying(self) -> None:
         """Apply everything that was committed in the meantime."""
         self._is_held = False
         if self._committed and not self._applying:
@@ -649,68 +646,37 @@ class Member(Proposer):
         """Encode a snapshot in steps. Between them, applying must be on hold."""
         return self._sessions.snapshot_slices()
 
-    def count_costly_entry(self, rows: int) -> None:
-        """Note that the last entry would noticeably delay a restart, and how many rows the state now has."""
-        self._costly_entries += 1
-        self._is_due_early = self._costly_entries >= max(self._due_costly_entries, rows // ROWS_PER_COSTLY_ENTRY)
-
-    def _count_from(self, snapshot: Snapshot) -> None:
-        """Begin to count towards the snapshot after this one."""
-        self._bytes_at_snapshot = self._bytes_applied
-        self._costly_entries, self._is_due_early = 0, False
-        self._due_costly_entries = max(MIN_COSTLY_ENTRIES, len(snapshot.data) // BYTES_PER_COSTLY_ENTRY)
-
-    def _is_snapshot_due(self) -> bool:
-        """Check whether the log has grown enough for a snapshot. A follower that is receiving one would have to start
-        again with a newer one, so the next is delayed, but not forever, because the follower may be slow or fail
-        repeatedly."""
-        config, raft = self._config, self.raft
-        self._due_index = raft.snapshot_index + config.snapshot_entries
-        self._due_bytes = self._bytes_at_snapshot + config.snapshot_bytes
-        if self.applied < self._due_index and self._bytes_applied < self._due_bytes and not self._is_due_early:
-            return False
-        grown = self.applied - raft.snapshot_index
-        if grown <= 0 or self._taking is not None or self._saving or raft.installing:
-            return False
-        if not raft.base_membership.voters and not raft.membership_at(self.applied).voters:
-            return False  # A learner that has not applied its own addition would save a snapshot without voters.
-        is_overdue = (
-            grown >= SENDING_PATIENCE * config.snapshot_entries
-            or self._bytes_applied - self._bytes_at_snapshot >= SENDING_PATIENCE * config.snapshot_bytes
-        )
-        return is_overdue or not raft.is_sending_snapshot
-
     def take_snapshot_now(self) -> None:
         """Take a snapshot even if none is due. If one is in progress, `on_snapshot_durable` says when to try again."""
-        if self._taking is None and not self._saving and self.applied > self.raft.snapshot_index:
+        if self._snapshot_encoder is None and not self._unsaved_snapshots and self.applied > self.raft.snapshot_index:
             self._take_snapshot()
 
     def _take_snapshot(self) -> None:
         """Begin a snapshot, in steps if the state machine supports them. In the meantime nothing is applied, but
         everything else continues."""
-        self._taking = self._sessions.snapshot_slices()
-        self._take_slice()
+        self._snapshot_encoder = self._sessions.snapshot_slices()
+        self._continue_snapshot()
 
-    def _take_slice(self, _: _SnapshotMore | None = None) -> None:
-        if self._taking is None:
+    def _continue_snapshot(self, _: _SnapshotMore | None = None) -> None:
+        if self._snapshot_encoder is None:
             return  # A snapshot of the leader has arrived in between.
         try:
-            next(self._taking)
+            next(self._snapshot_encoder)
         except StopIteration as end:
-            self._has_taken(end.value)
+            self._finish_snapshot(end.value)
         else:
             self.to_self(_SnapshotMore())
 
-    def _has_taken(self, data: bytes) -> None:
-        self._taking = None
-        self._keep_snapshot(data)
+    def _finish_snapshot(self, data: bytes) -> None:
+        self._snapshot_encoder = None
+        self._store_snapshot(data)
         if not self._applying:
             self._apply_slice()
 
-    def _keep_snapshot(self, data: bytes) -> None:
+    def _store_snapshot(self, data: bytes) -> None:
         taken = self.raft.snapshot_at(self.applied)
         snapshot = Snapshot(index=taken.index, term=taken.term, membership=taken.membership, data=data)
-        self._count_from(snapshot)
+        self.snapshot_policy.note_snapshot(len(data), self._bytes_applied)
         self.context.log.debug("snapshot index=%d bytes=%d", taken.index, len(data))
         if self._save_snapshot(snapshot, taken.keep_from, taken):
             self.step(taken)
@@ -721,23 +687,23 @@ class Member(Proposer):
         core once it is."""
         storage = self._storage
         if isinstance(storage, str):
-            self._saving.append(then)
+            self._unsaved_snapshots.append(then)
             life = self.context.incarnation
             self.context.send(storage, SaveSnapshot(life=life, snapshot=snapshot, keep_from=keep_from))
             return False
         storage.save_snapshot(snapshot, keep_from)
         return True
 
-    def _snapshot_saved(self, message: SnapshotSaved) -> None:
-        """Tell the core that a snapshot is durable. A Disk saves in order, so all earlier snapshots are, too."""
-        saving = self._saving
+    def _on_snapshot_saved(self, message: SnapshotSaved) -> None:
+        """Notify the core that a snapshot is durable. A Disk saves in order, so all earlier snapshots are, too."""
+        saving = self._unsaved_snapshots
         while message.life == self.context.incarnation and saving and saving[0].index <= message.index:
             self.step(saving.popleft())
             self.on_snapshot_durable()
 
-    def _did_at_once(self, answer: SnapshotSaved | SnapshotRead) -> None:
-        """Report what the storage completed within the handler in the same way as a Disk, after everything that the
-        core has listed before. This also works with a full mailbox."""
+    def _answer_like_disk(self, answer: SnapshotSaved | SnapshotRead) -> None:
+        """Deliver the answer of in-memory storage as a message, like a Disk's, so that the current `Ready` is carried
+        out first. A timer also arrives if the mailbox is full."""
         self.context.after_ns(0, answer)
 
     def _read_chunks(self, wanted: tuple[SnapshotChunkRequest, ...]) -> None:
@@ -747,29 +713,29 @@ class Member(Proposer):
             if isinstance(storage, str):
                 self.context.send(storage, ReadSnapshot(life=self.context.incarnation, wanted=request))
             elif (part := storage.read_snapshot(request.index, request.offset, request.size)) is not None:
-                self._did_at_once(SnapshotRead(life=self.context.incarnation, chunk=chunk_of(request, *part)))
+                self._answer_like_disk(SnapshotRead(life=self.context.incarnation, chunk=chunk_of(request, *part)))
 
-    def _snapshot_read(self, message: SnapshotRead) -> None:
+    def _on_snapshot_read(self, message: SnapshotRead) -> None:
         if message.life == self.context.incarnation:
             self.step(message.chunk)
 
     def _install(self, snapshot: Snapshot) -> None:
         """Replace the state of this member with the leader's snapshot."""
         self._committed.clear()
-        self._taking = None
+        self._snapshot_encoder = None
         self._last_written = snapshot.index
-        self._become(snapshot)
+        self._restore_snapshot(snapshot)
         self.context.log.info("installed snapshot index=%d bytes=%d", snapshot.index, len(snapshot.data))
         installed = SnapshotInstalled(index=snapshot.index, term=snapshot.term, incarnation=self.raft.incarnation)
         if self._save_snapshot(snapshot, snapshot.index + 1, installed):
-            self._saving.append(installed)
-            self._did_at_once(SnapshotSaved(life=self.context.incarnation, index=snapshot.index))
+            self._unsaved_snapshots.append(installed)
+            self._answer_like_disk(SnapshotSaved(life=self.context.incarnation, index=snapshot.index))
         self._answer_reads()
 
-    def _become(self, snapshot: Snapshot) -> None:
+    def _restore_snapshot(self, snapshot: Snapshot) -> None:
         self._sessions.restore(snapshot.data)
         self.applied = snapshot.index
-        self._count_from(snapshot)
+        self.snapshot_policy.note_snapshot(len(snapshot.data), self._bytes_applied)
         self.on_restored()
 
     # -- reads -----------------------------------------------------------------------------------------------

@@ -129,7 +129,7 @@ class Proposer(Actor):
     def on_accepted(self, accepted: tuple[Accepted, ...]) -> None:
         """Proposals were added to the own log, but are not committed yet."""
 
-    def _tell_refused(self, refused: tuple[Refused, ...]) -> None:
+    def _report_refusals(self, refused: tuple[Refused, ...]) -> None:
         for refusal in refused:
             self.on_refused(refusal)
             if refusal.ref in self._proposals:

@@ -40,7 +40,7 @@ class EventReports:
         records = self._node.state.node_table().records
         for happening in unreported.since(after):
             shown = self._with_votes(spelled_out(happening, records))
-            self._node.tell_front_doors(
+            self._node.broadcast(
                 EventReport(node=self._node.node, term=self._node.loop.term.number, happening=shown, is_again=is_again)
             )
         self.reported_index = unreported.last

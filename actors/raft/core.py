@@ -1,7 +1,7 @@
-"""Raft: one member's part of the consensus. `step` receives an event and returns what to do; nothing else has
-effects.
+"""Raft: the consensus algorithm of one member, without any I/O. `step` takes an event, and returns a `Ready` that says
+what the caller has to persist, send and apply.
 
-General layout: this file contains the state of a member, the result of a step, and questions about a member. The
+General layout: this file contains a member's state, the queries about it, and the assembly of a `Ready`. The
 handling of messages is in elections.py (who leads), replication.py (the log), snapshots.py (entries that are no
 longer in the log), read_index.py (reads), and changing.py (membership and leadership transfer). Only roles.py changes
 a member's role.
@@ -81,16 +81,17 @@ class Restored(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     snapshot: Snapshot | None = None
     """The newest stored snapshot, at or after the entry before first_index."""
     member: str = ""
-    """The ID with which it takes part (`member_id`). Empty: its name."""
+    """The member's ID (see `member_id`). If this is empty, its name is its ID."""
 
     @staticmethod
     def bootstrap(voters: tuple[str, ...] = (), learners: tuple[str, ...] = (), member: str = "") -> "Restored":
-        """A new member. All first members start with the same lists. A member that is in neither list waits to be
-        added, and needs an ID that was never used before: `member`."""
+        """Describe a new member. All first members start with the same lists. A member that is in neither list waits
+        to be added, and needs an ID that was never used before: `member`."""
         return Restored(membership=Membership(voters=tuple(voters), learners=tuple(learners)), member=member)
 
 
 NO_COLUMNS: tuple[int, int, tuple[int, ...], tuple[bytes, ...]] = (0, 0, (), ())
+"""An empty batch of entries: its first index, last index, terms and payloads."""
 
 
 class Contact:
@@ -191,8 +192,8 @@ class Raft:
         now_ns: int,
         saves_at_once: bool = False,
     ) -> None:
-        """`saves_at_once`: everything that a step persists is durable before the caller does anything else, so it
-        counts within that step, and `done` is not passed to `step`."""
+        """With `saves_at_once`, the caller makes each write durable before it does anything else. The write then counts
+        within its own step, and the caller does not report its `done`."""
         self.member = member
         self.cluster = cluster
         self.incarnation = incarnation
@@ -207,35 +208,46 @@ class Raft:
         self.voted_for = restored.hard_state.voted_for
         self.leader: str | None = None
         self.log = Log(restored.first_index, restored.base_term, restored.terms, restored.payloads)
-        self.snapshot = _mark(restored, incarnation)
+        self.snapshot = _describe_restored_snapshot(restored, incarnation)
         """The newest durable snapshot, without its data."""
         self.base_membership = restored.membership
         self.incoming: snapshots.Incoming | None = None
         self.installing: SnapshotTaken | None = None
         # The contents of a snapshot were committed, and the state machine is restored from it.
         self.commit_index = self.handed_index = self.snapshot.index if self.snapshot else self.log.base_index
+        """`handed_index` is the last entry that was given to the caller to apply."""
         self.memberships = _memberships(restored, self.commit_index)
+        """The last committed membership, and all later ones. The newest is in effect."""
         self.membership = self.memberships[-1]
         self.role = roles.role_at_rest(self)
         self.contacts: dict[str, Contact] = {}
         self.dropped: dict[str, int] = {}
+        """How many invalid messages were dropped, by reason."""
 
         self.durable_index = self.log.last_index
         self.hard_dirty = False
+        """Whether the term or the vote has changed in this step."""
         self.unsaved_from = 0
+        """The first index that has changed in this step, or 0."""
         self.older = self.newer = NO_COLUMNS
-        """(first index, last, terms, payloads) of the last two appends, which are usually saved and applied in the
-        same parts."""
+        """The last two batches that were appended. Entries are usually saved and applied in the same batches, so this
+        avoids copying them from the log."""
+        # Writes are numbered, and complete in order.
         self.pending: deque[list[int]] = deque()
+        """The writes in progress, each as its number and the last index that it makes durable."""
         self.sequence = 0
+        """The number of the last write that has begun."""
         self.done_sequence = 0
+        """The number of the last write that is durable."""
         self.hard_sequence = 0
+        """The number of the write with the current term and vote. No message leaves before it is durable."""
         self.held: list[tuple[int, PeerMessage]] = []
+        """The messages that wait for an earlier step's write, each with the number of that write."""
         self.saves_at_once = saves_at_once
         self.watched_sequence = 0
         self.watched_ns = now_ns
-        """The last write that the leader has seen complete, and when it started to wait for the next. NEVER_NS: it
-        has transferred its leadership."""
+        """A leader whose disk hangs transfers its leadership. To notice that, it remembers the last completed write,
+        and since when it has waited for the next. After such a transfer, the time is NEVER_NS."""
 
         # Before it stopped, it may have heard from a leader, and must not vote for another one while that leader's
         # lease is valid.
@@ -245,17 +257,22 @@ class Raft:
         self.beats: deque[int] = deque(maxlen=max(1, config.election_max_ms // config.heartbeat_ms))
         """When this leader sent its last heartbeats, as many as are due within the longest election timeout."""
         self.verified_index = 0
+        """How far this follower's log is known to match the log of the current leader."""
         self.votes: dict[str, bool] = {}
         self.is_pre_voting = False
         self.ask_round = 0
+        """Numbers the rounds of pre-votes, so that late replies do not count."""
 
         self.peers: dict[str, Progress] = {}
         self.own = Progress(1, now_ns)
         self.voter_sets: tuple[tuple[Progress, ...], ...] = ()
+        """The progress of the voters: one set, or two during a change of membership."""
         self.term_start = 0
+        """The index of this leader's first entry."""
         self.uncommitted: deque[tuple[int, int]] = deque()
         self.uncommitted_bytes = 0
         self.round = 0
+        """Numbers the rounds of heartbeats that confirm reads and leases."""
         self.lease = read_index.Lease(int(self.election_min_ns / (1 + config.clock_drift)))
         self.transfer_target: str | None = None
         self.transfer_ref = 0
@@ -263,17 +280,20 @@ class Raft:
 
         self.reads = Reads(incarnation)
         self.timer_ns = elections.first_deadline(self)
+        """When the election timeout ends or, on a leader, the next heartbeat is due."""
         self.notice_ns = NEVER_NS
+        """When to send followers a new commit index, unless another message carries it first."""
         self.give_up_ns = NEVER_NS
-        """When to stop waiting for the target of a transfer, or for the answer of a leader to a read."""
+        """When to stop waiting for the target of a transfer, or for a leader to confirm a read."""
 
         self.out: list[PeerMessage] = []
         self.acks: list[PeerMessage] = self.out if saves_at_once else []
         """Messages that wait for the write of the current step."""
         self.news: list[ReadReady | ReadFailed | Accepted | Refused | Change | SnapshotChunkRequest] = []
+        """The notifications for the caller from the current step."""
         self.install_out: Snapshot | None = None
 
-    # --- Questions ---
+    # --- Queries ---
 
     @property
     def deadline_ns(self) -> int:
@@ -302,7 +322,7 @@ class Raft:
         return self.role is LEADER and self.commit_index >= self.term_start
 
     def entries(self, low: int, high: int) -> tuple[tuple[int, ...], tuple[bytes, ...]]:
-        """The entries low .. high - 1 in columns, as far as they exist."""
+        """Return the terms and payloads of the entries from `low` to `high - 1`, as far as the log has them."""
         return self.log.entries(low, high)
 
     def progress(self, peer: str) -> Progress | None:
@@ -334,15 +354,14 @@ class Raft:
                 return membership
         payloads = self.log.entries(self.log.first_index, index + 1)[1]
         for offset in range(len(payloads) - 1, -1, -1):
-            if payloads[offset][:1] == b"\x00":
+            if payloads[offset][:1] == b"\x00":  # This byte marks a change of membership.
                 return decode_membership(payloads[offset], self.log.first_index + offset)
         return self.base_membership
 
     def snapshot_at(self, index: int) -> SnapshotTaken:
-        """The metadata for the state machine's snapshot after the entry at index, and the event for `step` once it is
-        durable.
+        """Describe a snapshot that ends with the entry at `index`. Once it is durable, pass the result to `step`.
 
-        Some entries before it stay in the log, for followers that lack no more than those.
+        Some earlier entries stay in the log, so that a follower that is only a little behind needs no snapshot.
         """
         config = self.config
         assert self.log.base_index <= index <= self.handed_index, "a snapshot holds what was applied"
@@ -355,13 +374,13 @@ class Raft:
         )
 
     def heard_ns(self, peer: str) -> int | None:
-        """When the last message of a peer arrived. None: never."""
+        """Return when the last message of a peer arrived, or None if there was none."""
         contact = self.contacts.get(peer)
         return contact.heard_ns if contact is not None else None
 
     def informed_ns(self) -> int | None:
-        """Since when this member may have missed decisions: when a leader last had a quorum, or another member last
-        heard from a leader. None: never since it started."""
+        """Return when this member was last known to be up to date. A leader is while it has a quorum, and any other
+        member while it hears from a leader. None if that has not happened since it started."""
         if self.role is LEADER:
             return replication.quorum_heard_ns(self)
         informed_ns = max(self.heard_leader_ns, self.led_until_ns)
@@ -377,12 +396,13 @@ class Raft:
             # A clock that goes back cannot determine when a lease ends.
             self.lease.is_void = True
         kind = type(event)
-        handle = _FROM_PEERS.get(kind)
+        handle = _PEER_HANDLERS.get(kind)
         if handle is None:
-            _FROM_HERE[kind](self, event)
+            _LOCAL_HANDLERS[kind](self, event)
             return self._ready()
         message: Any = event
         contact = self.contacts.get(message.sender)
+        # Nearly all messages come from a known peer that has not restarted, so that case needs no further call.
         if (
             contact is not None
             and contact.incarnation == message.incarnation
@@ -390,21 +410,21 @@ class Raft:
             and message.cluster == self.cluster
         ):
             contact.heard_ns = self.now_ns
-        elif not self._is_news(message, contact):
+        elif not self._admit_sender(message, contact):
             return self._ready()
-        if message.term == self.term or self._settles(kind, message):
+        if message.term == self.term or self._admit_term(kind, message):
             handle(self, message)
         return self._ready()
 
-    def _settles(self, kind: type, message: Any) -> bool:
-        return kind in _OF_ANY_TERM or elections.settle_term(self, message)
+    def _admit_term(self, kind: type, message: Any) -> bool:
+        """Apply the rules for a message from another term, and return whether it should still be handled."""
+        return kind in _VALID_IN_ANY_TERM or elections.settle_term(self, message)
 
     def drop(self, reason: str) -> None:
         self.dropped[reason] = self.dropped.get(reason, 0) + 1
 
-    def _is_news(self, message: Any, contact: Contact | None) -> bool:
-        """Whether to handle a message, which may come from an unknown member or another incarnation, or be meant for
-        another recipient."""
+    def _admit_sender(self, message: Any, contact: Contact | None) -> bool:
+        """Record a peer that is new or has restarted. Returns False for a message that has to be dropped."""
         if message.cluster != self.cluster or message.to != self.member:
             self.drop("foreign")
             return False
@@ -414,9 +434,9 @@ class Raft:
                 return False
             self.contacts[message.sender] = Contact(message.incarnation, self.now_ns)
             return True
-        return self._has_started_anew(message, contact)
+        return self._admit_incarnation(message, contact)
 
-    def _has_started_anew(self, message: Any, contact: Contact) -> bool:
+    def _admit_incarnation(self, message: Any, contact: Contact) -> bool:
         if message.incarnation < contact.incarnation:
             self.drop("earlier incarnation")
             return False
@@ -429,7 +449,7 @@ class Raft:
     # --- The log ---
 
     def append(self, terms: tuple[int, ...], payloads: tuple[bytes, ...]) -> None:
-        """Add entries to the own log. At the end of the step, they are returned to be persisted."""
+        """Add entries to this member's log. At the end of the step, they are returned to be persisted."""
         log = self.log
         first = log.last_index + 1
         if not self.unsaved_from:
@@ -449,15 +469,15 @@ class Raft:
         # again.
         for write in self.pending:
             write[1] = min(write[1], index - 1)
-        self.hold_no_more(index - 1)
+        self.drop_held_acks(index - 1)
         if self.membership.index >= index:
             while self.memberships[-1].index >= index:
                 self.memberships.pop()
             changing.enter(self, self.memberships[-1])
 
-    def hold_no_more(self, index: int) -> None:
-        """Drop held acknowledgements beyond index, whatever they wait for. The log contained these entries when they
-        were created, and only a leader of an earlier term would receive them now."""
+    def drop_held_acks(self, index: int) -> None:
+        """Drop the unsent acknowledgements of entries after `index`. These entries have left the log, and only a leader
+        of an earlier term would receive the acknowledgements."""
         if self.held:
             self.held = [
                 (sequence, message)
@@ -466,7 +486,7 @@ class Raft:
             ]
 
     def forget_columns(self) -> None:
-        """The last append is no longer at the end of the log."""
+        """Forget the last two batches, because the end of the log has changed."""
         self.older = self.newer = NO_COLUMNS
 
     def add_membership(self, membership: Membership) -> None:
@@ -484,7 +504,7 @@ class Raft:
             roles.settle(self)
 
     def became_durable(self, index: int) -> None:
-        """The own log is durable up to index, which a leader counts."""
+        """Note that this member's log is durable up to `index`. On a leader, that may commit entries."""
         if index > self.durable_index:
             self.durable_index = index
             if self.role is LEADER:
@@ -499,8 +519,8 @@ class Raft:
         persist = None
         if self.unsaved_from or self.hard_dirty:
             persist = self._persist_at_once() if self.saves_at_once else self._persist()
-        # After that, because a member that saves immediately may be elected or commit something, which changes its
-        # deadlines.
+        # The deadline is read after the write, because a member that saves immediately may just have been elected or
+        # have committed something. This runs in every step, and comparisons are faster than min().
         deadline = self.timer_ns
         if self.notice_ns < deadline:
             deadline = self.notice_ns
@@ -514,12 +534,12 @@ class Raft:
                 now = tuple(self.out)
                 self.out.clear()
             else:
-                later = self._held_back(persist)
+                later = self._hold_back(persist)
         if self.acks:
             later += tuple(self.acks)
             self.acks.clear()
         if self.news:
-            return self._telling_ready(persist, now, later, apply, deadline)
+            return self._ready_with_notifications(persist, now, later, apply, deadline)
         return Ready(persist=persist, send=now, send_after_durable=later, apply=apply, deadline_ns=deadline)
 
     def _persist_at_once(self) -> Persist:
@@ -533,20 +553,20 @@ class Raft:
         self.done_sequence = self.sequence
         return persist
 
-    def _held_back(self, persist: Persist | None) -> tuple[PeerMessage, ...]:
-        """The term of these messages is not durable yet. They wait for the write of this step, or for the end of an
-        earlier one."""
+    def _hold_back(self, persist: Persist | None) -> tuple[PeerMessage, ...]:
+        """Delay the outgoing messages until their term is durable. Returns them if this step writes it. Otherwise, they
+        stay in `held` until the earlier write completes."""
         waiting, self.out = self.out, []
         if persist is not None and persist.hard_state is not None:
             return tuple(waiting)
         # Election messages are repeated, however long the disk hangs. Only the newest ones matter.
-        newest = {(type(message), message.to) for message in waiting if type(message) in _ASKED_AGAIN}
+        newest = {(type(message), message.to) for message in waiting if type(message) in _REPEATED_MESSAGES}
         if newest:
             self.held = [item for item in self.held if (type(item[1]), item[1].to) not in newest]
         self.held.extend([(self.hard_sequence, message) for message in waiting])
         return ()
 
-    def _telling_ready(
+    def _ready_with_notifications(
         self,
         persist: Persist | None,
         now: tuple[PeerMessage, ...],
@@ -613,7 +633,7 @@ class Raft:
 
 
 def _memberships(restored: Restored, commit: int) -> list[Membership]:
-    """The last membership that is known to be committed, and all later ones."""
+    """List the last membership that is known to be committed, and all later ones."""
     found = [restored.membership]
     for index, payload in enumerate(restored.payloads, restored.first_index):
         if payload[:1] == b"\x00":
@@ -623,7 +643,7 @@ def _memberships(restored: Restored, commit: int) -> list[Membership]:
     return found
 
 
-def _mark(restored: Restored, incarnation: int) -> SnapshotTaken | None:
+def _describe_restored_snapshot(restored: Restored, incarnation: int) -> SnapshotTaken | None:
     saved = restored.snapshot
     if saved is None:
         return None
@@ -656,19 +676,19 @@ def _on_storage_done(raft: Raft, event: StorageDone) -> None:
 
 
 def _on_deadline(raft: Raft, event: DeadlineReached) -> None:
-    is_given_up = raft.now_ns >= raft.give_up_ns
+    has_timed_out = raft.now_ns >= raft.give_up_ns
     if raft.role is LEADER:
-        if is_given_up:
+        if has_timed_out:
             changing.abort_transfer(raft)
         replication.on_leader_deadline(raft)
         return
-    if is_given_up:
+    if has_timed_out:
         read_index.give_up(raft)
     if raft.now_ns >= raft.timer_ns:
         elections.on_silence(raft)
 
 
-_FROM_PEERS: dict[type, Callable[[Raft, Any], None]] = {
+_PEER_HANDLERS: dict[type, Callable[[Raft, Any], None]] = {
     Append: replication.on_append,
     AppendReply: replication.on_append_reply,
     PreVoteRequest: elections.on_pre_vote_request,
@@ -684,12 +704,12 @@ _FROM_PEERS: dict[type, Callable[[Raft, Any], None]] = {
     ReadIndexReply: read_index.on_read_index_reply,
 }
 
-# These have the same meaning in every term: questions before an election, and questions for clients.
-_OF_ANY_TERM = frozenset({PreVoteRequest, PreVoteReply, ReadIndexRequest})
+# These have the same meaning in every term: pre-votes, and the reads of clients.
+_VALID_IN_ANY_TERM = frozenset({PreVoteRequest, PreVoteReply, ReadIndexRequest})
 
-_ASKED_AGAIN = frozenset({PreVoteRequest, PreVoteReply})
+_REPEATED_MESSAGES = frozenset({PreVoteRequest, PreVoteReply})
 
-_FROM_HERE: dict[type, Callable[[Raft, Any], None]] = {
+_LOCAL_HANDLERS: dict[type, Callable[[Raft, Any], None]] = {
     DeadlineReached: _on_deadline,
     StorageDone: _on_storage_done,
     Propose: replication.on_propose,

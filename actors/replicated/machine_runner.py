@@ -151,7 +151,7 @@ class MemberWithRunner(Member):
         self._apply_slice()
 
     def _apply_slice(self) -> None:
-        if self._taking is not None:
+        if self._snapshot_encoder is not None:
             return
         entries = self._next_entries()
         restores = self._restores
@@ -184,18 +184,18 @@ class MemberWithRunner(Member):
             self.applied = index
             self._bytes_applied += len(payload)
             if applied is not None:
-                self._has_applied(index, term, payload, applied)
+                self._answer_client(index, term, payload, applied)
         committed = self._committed
         while committed and committed[0].first_index + len(committed[0].payloads) <= self.applied + 1:
             committed.popleft()
         self._end_slice()
 
     def _take_snapshot(self) -> None:
-        taking = self._taking = self._sessions.snapshot_slices()
+        taking = self._snapshot_encoder = self._sessions.snapshot_slices()
 
         def taken(data: bytes) -> None:
-            if self._taking is taking:  # Otherwise, a snapshot of the leader has arrived in between.
-                self._has_taken(data)
+            if self._snapshot_encoder is taking:  # Otherwise, a snapshot of the leader has arrived in between.
+                self._finish_snapshot(data)
 
         self.run_machine(lambda: finished(taking), taken)
 
@@ -205,9 +205,9 @@ class MemberWithRunner(Member):
         if not self._applying:
             super().take_snapshot_now()
 
-    def _become(self, snapshot: Snapshot) -> None:
+    def _restore_snapshot(self, snapshot: Snapshot) -> None:
         self.applied = snapshot.index
-        self._bytes_at_snapshot = self._bytes_applied
+        self.snapshot_policy.bytes_at_snapshot = self._bytes_applied
         self._restores += 1
         if self.is_running:
             self.run_machine(lambda: self._restore(snapshot), lambda _: self.on_slice_applied())

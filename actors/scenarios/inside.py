@@ -65,7 +65,7 @@ class Inside:
             host = self.hosts.find_host(node)
             return None if host is None else host.home
         front = self.front
-        return None if front is None or node not in front._nodes else front._home
+        return None if front is None or node not in front._nodes else front._data
 
     def agent(self, name: str) -> Agent | None:
         actor = self.system.peek(agent_actor(self.cluster, name))

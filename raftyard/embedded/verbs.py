@@ -1,4 +1,4 @@
-"""The verbs of a Yard. Changes are those of `Client`; faults and conditions are those of `Simulation`.
+"""The verbs of a Yard. It changes a cluster like a `Client`, and has the faults and conditions of a `Simulation`.
 
 Scenarios are imported on first use, because a server needs none of them, and they take 0.2 s and several megabytes.
 """
@@ -39,7 +39,7 @@ _Result = TypeVar("_Result")
 
 
 class _Staged(Generic[_Arguments, _Result]):
-    """Makes a method of Simulation one of Yard. needs_process: it only works where the cluster runs."""
+    """Makes a method of Simulation one of Yard. With `needs_process`, it fails after `Yard.connect`."""
 
     def __init__(
         self,
@@ -64,7 +64,7 @@ class _Staged(Generic[_Arguments, _Result]):
 
 
 class Verbs(Client, ABC):
-    """Where both have a verb, it accepts the arguments of both."""
+    """A verb that exists in both `Client` and `Simulation` accepts the arguments of both."""
 
     @abstractmethod
     def _open_stage(self) -> LiveStage | VirtualStage:

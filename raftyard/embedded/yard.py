@@ -70,9 +70,11 @@ class Yard(Verbs):
 
     _cleanup: ExitStack
     _server: Assembly | None = None
+    """The server in this process. None after `connect`."""
     _stage: LiveStage | VirtualStage | None = None
+    """Applies faults and checks conditions. In real time, it is only created when a verb needs it."""
     _virtual: VirtualStage | None = None
-    """The stage, if it has the virtual clock."""
+    """The same object as `_stage` in virtual time, and otherwise None."""
 
     def __init__(
         self,
@@ -123,7 +125,8 @@ class Yard(Verbs):
     ) -> Assembly:
         """Start the cluster in this program, without waiting for a leader. Raises CannotStart."""
         server = Assembly(settings, advice, order=order, has_ports=has_ports, simulated=self._virtual, tell=tell)
-        self._server, self._app = server, MountedApp(server.server.app)
+        self._server = server
+        self._app = MountedApp(server.server.app)
         self._cleanup.callback(server.close)
         self._cleanup.callback(self._app.end_streams)
         atexit.register(self._release)
@@ -143,8 +146,8 @@ class Yard(Verbs):
         timeout_s: float = TIMEOUT_S,
         seed: int = 1,
     ) -> Self:
-        """Control the cluster of a running server. The generated token of the same user's server on this machine is
-        found automatically."""
+        """Control the cluster of a running server. If the same user runs that server on this machine, its generated
+        token is found automatically."""
         yard = cls.__new__(cls)
         yard._prepare(seed)
         Verbs.__init__(yard, url, cluster=cluster, timeout_s=timeout_s)
@@ -210,7 +213,7 @@ class Yard(Verbs):
     # -- how the verbs reach the cluster
 
     def ask_server(self, method: str, path: str, body: Any = None, **options: Any) -> Answer:
-        """Send a request, and return the answer. Those that can be repeated sit out an election."""
+        """Send a request, and return the answer. A request that is safe to repeat waits for a leader."""
         may_repeat = method in ("GET", "PUT", "PATCH") and options.get("version") is None
         request = partial(super().ask_server, method, path, body, **options)
         if not may_repeat:
@@ -231,6 +234,7 @@ class Yard(Verbs):
             self._virtual.leave_open(verb, read_progress)
 
     def _sent(self, request: HttpRequest, timeout_s: float | None) -> HTTPResponse:
+        """Send a request. A server in this process is called directly, without a socket."""
         self._check_is_open()
         if self._server is None:
             return super()._sent(request, timeout_s)
@@ -260,7 +264,8 @@ class Yard(Verbs):
     def _poll_logs(
         self, path: str, query: Answer, new: list[LogLine], known: list[LogLine]
     ) -> Generator[LogLine, None, None]:
-        """Follow logs in virtual time, where the server's stream would advance the clock in another thread."""
+        """Follow logs in virtual time by polling. The server's stream would advance the clock in another thread.
+        `new` are the lines to yield first, and `known` all lines that exist already."""
         quiet_s = 0.0
         while quiet_s < MAX_QUIET_S:
             yield from new

@@ -18,7 +18,7 @@ MUTANTS: dict[str, Mutant] = {
         CHAOS, returning.test_a_returning_node_does_not_vote_with_members_that_were_replaced_before,
     ),
     "hears what was said to its predecessor": (
-        "_is_news", " or message.to != self.member", "",
+        "_admit_sender", " or message.to != self.member", "",
         paper.test_messages_to_a_former_life_of_a_node_are_dropped,
     ),
     "gives way where it has committed": (
@@ -171,7 +171,7 @@ MUTANTS: dict[str, Mutant] = {
         CHAOS,
     ),
     "forgets that what a snapshot holds was applied": (
-        "_mark", "if saved is None:", "if True:",
+        "_describe_restored_snapshot", "if saved is None:", "if True:",
         CHAOS, snapshots.test_a_restarted_member_begins_with_its_snapshot,
     ),
     "commits a joint change by the new voters alone": (
@@ -392,7 +392,7 @@ MUTANTS: dict[str, Mutant] = {
         pitfalls.test_a_follower_learns_of_a_commit_without_another_proposal,
     ),
     "acknowledges entries that were overwritten": (
-        "truncate", "self.hold_no_more(index - 1)", "pass",
+        "truncate", "self.drop_held_acks(index - 1)", "pass",
         pitfalls.test_an_acknowledgement_that_is_held_back_is_dropped_when_its_entries_are_overwritten,
     ),
     "continues after a failed sync": (
@@ -466,11 +466,11 @@ MUTANTS: dict[str, Mutant] = {
         pitfalls.test_a_leader_that_removes_itself_commits_steps_down_and_hands_over,
     ),
     "hears an earlier life of a member": (
-        "_has_started_anew", "if message.incarnation < contact.incarnation:", "if False:",
+        "_admit_incarnation", "if message.incarnation < contact.incarnation:", "if False:",
         pitfalls.test_messages_from_an_earlier_life_of_a_member_are_dropped,
     ),
     "hears messages for other clusters and members": (
-        "_is_news", "message.cluster != self.cluster or message.to != self.member", "False",
+        "_admit_sender", "message.cluster != self.cluster or message.to != self.member", "False",
         pitfalls.test_a_message_of_another_cluster_or_for_another_member_is_dropped_and_counted,
     ),
     "promotes a learner that is behind": (

@@ -190,7 +190,7 @@ def answers_with_another_id(patch: Patch) -> None:
 
 def nodes_stay_down(patch: Patch) -> None:
     # The table of handlers is made with the cluster, so the method is what counts.
-    patch.setattr(Cluster, "_start_again", lambda self, message: None)
+    patch.setattr(Cluster, "_on_start_node", lambda self, message: None)
 
 
 def reads_ask_nobody(patch: Patch) -> None:

@@ -16,7 +16,7 @@ class CopiedNode:
     def hold_applying(self) -> None:
         pass
 
-    def go_on_applying(self) -> None:
+    def resume_applying(self) -> None:
         pass
 
     def snapshot_slices(self):

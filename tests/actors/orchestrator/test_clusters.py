@@ -1,4 +1,4 @@
-"""Several clusters: cluster 0's log records the others, and the orchestrator makes it so."""
+"""Several clusters: cluster 0's log records the others, and the orchestrator starts and stops them."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_each_further_cluster_has_the_next_free_hundred_of_ports():
         assert addresses(yard, "1")[0] == "localhost:8101"
 
 
-def test_a_port_that_was_asked_for_and_is_taken_makes_no_cluster():
+def test_no_cluster_is_created_if_a_requested_port_is_taken():
     ports = PortsOfOthers(9002)
     with CheckedYard(ports=ports) as yard:
         yard.settle()
@@ -91,7 +91,7 @@ def test_a_replaced_cluster_starts_empty_with_its_new_nodes(yard: CheckedYard):
 @pytest.mark.parametrize(
     "request_", [CreateClusterRequest(cluster="0", nodes=(AddNodeRequest(),)), RemoveClusterRequest(cluster="0")]
 )
-def test_cluster_0_is_neither_made_nor_removed(yard: CheckedYard, request_: object):
+def test_cluster_0_can_neither_be_created_nor_removed(yard: CheckedYard, request_: object):
     with pytest.raises(Conflict, match="cluster 0 records the other clusters") as caught:
         yard.ask(request_, ORCHESTRATOR)
     assert caught.value.hint
@@ -131,7 +131,7 @@ def test_the_list_of_clusters_outlasts_the_leader_of_cluster_0(yard: CheckedYard
     ],
 )
 @pytest.mark.parametrize("replace", [False, True])
-def test_nodes_that_cannot_be_are_refused_with_their_place_and_nothing_is_half_made(
+def test_invalid_nodes_are_refused_with_their_path_and_leave_no_partial_cluster(
     wanted: list[dict[str, object]], path: str, said: str, replace: bool
 ):
     ports = PortsOfOthers()
@@ -159,7 +159,7 @@ def test_automatic_names_and_ports_avoid_those_that_other_nodes_request():
         assert ports.open_ports == before
 
 
-def test_a_joining_node_has_an_id_that_a_node_can_have(yard: CheckedYard):
+def test_a_joining_node_needs_a_valid_id(yard: CheckedYard):
     with pytest.raises(InvalidRequest, match="'a/b' is not a valid node ID") as caught:
         yard.ask(AddNodeRequest(name="a/b"))
     assert caught.value.path == "$.id"

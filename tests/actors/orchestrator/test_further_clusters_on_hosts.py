@@ -247,7 +247,7 @@ def test_a_host_that_returns_with_a_former_cluster_does_not_bring_its_data_back(
         assert leaders(hosts) == [None, None], "two of three nodes are missing"
         hosts.lost = ""
         hosts.start("a")
-        hosts.until(lambda: (door := front(hosts, "c")) and door._home.spec == front(hosts, "a")._home.spec)
+        hosts.until(lambda: (door := front(hosts, "c")) and door._data.spec == front(hosts, "a")._data.spec)
         hosts.until(lambda: None not in leaders(hosts))
         assert [services(hosts, name) for name in "abc"] == [["web"]] * 3
         assert places(hosts, "c") == {"a": ["node_0"], "b": ["node_1"], "c": ["node_2"]}

@@ -620,7 +620,7 @@ def test_a_command_that_is_sent_repeatedly_before_it_is_applied_becomes_one_entr
             system.send(group.actor, ApplyCommand.of("x", reply_to="nobody"))
         system.run(for_s=3.0)
         assert member.raft.last_index == before + 10
-        member.go_on_applying()
+        member.resume_applying()
         assert group.call("y") == 11
         assert member.raft.last_index == before + 11
         assert not member._waiting

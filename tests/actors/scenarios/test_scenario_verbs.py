@@ -1017,5 +1017,5 @@ def test_a_disk_is_as_slow_as_the_faults_since_the_wipe_say(disks: Simulation):
     disks.disk("node_4", full=False, for_="1s")
     front = disks.inside.front
     assert front is not None
-    faults = front._home.storage("node_4").faults
+    faults = front._data.storage("node_4").faults
     assert faults.sync_ms < 20

@@ -6,7 +6,7 @@ import pytest
 from checked_yard import History
 from disk_yard import DiskYard
 
-from raftyard.actors.member import member
+from raftyard.actors.member import snapshot_policy
 from raftyard.actors.requests import ChangeService
 
 pytestmark = pytest.mark.slow
@@ -34,7 +34,7 @@ def test_a_used_cluster_restarts_from_a_recent_snapshot():
 
 
 def test_entries_that_change_nothing_cause_no_snapshot(monkeypatch):
-    monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 30)
+    monkeypatch.setattr(snapshot_policy, "MIN_COSTLY_ENTRIES", 30)
     with DiskYard(seed=1) as yard:
         for _ in range(60):
             yard.ask(ChangeService(service="web", body={"replicas": 1}))
@@ -44,8 +44,8 @@ def test_entries_that_change_nothing_cause_no_snapshot(monkeypatch):
 
 
 def test_a_large_state_waits_longer_for_its_next_snapshot(monkeypatch):
-    monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 20)
-    monkeypatch.setattr(member, "BYTES_PER_COSTLY_ENTRY", 8)
+    monkeypatch.setattr(snapshot_policy, "MIN_COSTLY_ENTRIES", 20)
+    monkeypatch.setattr(snapshot_policy, "BYTES_PER_COSTLY_ENTRY", 8)
     with DiskYard(seed=1) as yard:
         call(yard, 10)
         first = snapshot_index(yard)
@@ -54,10 +54,10 @@ def test_a_large_state_waits_longer_for_its_next_snapshot(monkeypatch):
 
 
 def test_a_state_that_has_grown_since_its_last_snapshot_waits_too(monkeypatch):
-    monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 20)
+    monkeypatch.setattr(snapshot_policy, "MIN_COSTLY_ENTRIES", 20)
     with DiskYard(seed=1) as yard:
         yard.ask(ChangeService(service="large", body={"replicas": 200}))
-        monkeypatch.setattr(member, "ROWS_PER_COSTLY_ENTRY", 1)
+        monkeypatch.setattr(snapshot_policy, "ROWS_PER_COSTLY_ENTRY", 1)
         call(yard, 10)
         assert snapshot_index(yard) == 0
         call(yard, 60)
@@ -66,7 +66,7 @@ def test_a_state_that_has_grown_since_its_last_snapshot_waits_too(monkeypatch):
 
 @pytest.mark.parametrize("seed", [1, 2])
 def test_power_cuts_between_early_snapshots_lose_nothing(monkeypatch, seed):
-    monkeypatch.setattr(member, "MIN_COSTLY_ENTRIES", 5)
+    monkeypatch.setattr(snapshot_policy, "MIN_COSTLY_ENTRIES", 5)
     random = Random(seed)
     with DiskYard(seed=seed) as yard:
         for _ in range(6):

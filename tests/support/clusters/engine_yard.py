@@ -31,7 +31,7 @@ class EngineYard(CheckedYard):
 
     def kill_program(self) -> None:
         """All actors end at once, as with SIGKILL; the engine goes on, and so does what was stored."""
-        self._homes = {"0": self.front()._home}
+        self._homes = {"0": self.front()._data}
         for name in (ORCHESTRATOR, HOST):
             self.system.stop(name)
         self.run(0.0)

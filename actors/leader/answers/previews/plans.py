@@ -127,7 +127,7 @@ class Previews:
         try:
             copy = yield from fork_slices(leader.state)
         finally:
-            leader.go_on_applying()
+            leader.resume_applying()
         term, now_ms, measured = leader.raft.term, self._now_ms(copy), self._measured_usage()
         if isinstance(plan_request, SurvivalPlanRequest):
             survival = yield from survival_slices(copy, term, now_ms, measured, images, heirs)

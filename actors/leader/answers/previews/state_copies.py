@@ -39,7 +39,7 @@ class BackupCopies:
             data = bytes((yield from leader.snapshot_slices()))
             self._index, self._term, self._data = index, term, data
         finally:
-            leader.go_on_applying()
+            leader.resume_applying()
         return self._slice_copy(0)
 
     def read_part(self, index: int, offset: int) -> dict[str, Any] | None:

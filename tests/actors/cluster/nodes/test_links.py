@@ -28,130 +28,130 @@ from raftyard.actors.requests import (
 from raftyard.actors.system import Probe, Virtual
 
 
-class Wire:
+class LinkBench:
     """A link to a probe that stands in for the node at its end."""
 
     def __init__(self, **policy: float) -> None:
         self.system = Virtual(seed=7)
         self.end = Probe(self.system, node_actor("0", "b"))
-        self.system.spawn(Link, "wire", "0", "a", "b", LinkPolicy(**policy))
+        self.system.spawn(Link, "link", "0", "a", "b", LinkPolicy(**policy))
         self.system.run(0)
 
-    def say(self, *messages: object) -> None:
+    def send(self, *messages: object) -> None:
         for message in messages:
-            self.system.send("wire", message)
+            self.system.send("link", message)
 
     @property
     def arrived(self) -> list[object]:
         return list(self.end.received)
 
     def status(self):
-        return self.system.ask("wire", DescribeLink())
+        return self.system.ask("link", DescribeLink())
 
 
 def test_a_link_delivers_in_order_at_once():
-    wire = Wire()
-    wire.say(1, 2, 3)
-    wire.system.run(0)
-    assert wire.arrived == [1, 2, 3]
-    assert wire.status().delivered == 3
+    link = LinkBench()
+    link.send(1, 2, 3)
+    link.system.run(0)
+    assert link.arrived == [1, 2, 3]
+    assert link.status().delivered == 3
 
 
-def test_a_cut_drops_what_is_in_flight_and_what_comes_and_counts_both():
-    wire = Wire(delay_s=1.0)
-    wire.say(1, 2)
-    wire.system.run(0.5)
-    assert wire.status().in_flight == 2
-    wire.system.ask("wire", CutLink())
-    wire.say(3)
-    wire.system.run(5.0)
-    status = wire.status()
-    assert wire.arrived == []
+def test_a_cut_drops_and_counts_messages_in_flight_and_new_ones():
+    link = LinkBench(delay_s=1.0)
+    link.send(1, 2)
+    link.system.run(0.5)
+    assert link.status().in_flight == 2
+    link.system.ask("link", CutLink())
+    link.send(3)
+    link.system.run(5.0)
+    status = link.status()
+    assert link.arrived == []
     assert (status.cut, status.lost_cut, status.delivered, status.in_flight) == (True, 3, 0, 0)
 
 
-def test_a_restored_link_starts_fresh_and_brings_nothing_old():
-    wire = Wire(delay_s=1.0)
-    wire.say("old")
-    wire.system.ask("wire", CutLink())
-    wire.system.ask("wire", RestoreLink())
-    wire.say("new")
-    wire.system.run(5.0)
-    assert wire.arrived == ["new"]
+def test_a_restored_link_delivers_no_message_from_before_the_cut():
+    link = LinkBench(delay_s=1.0)
+    link.send("old")
+    link.system.ask("link", CutLink())
+    link.system.ask("link", RestoreLink())
+    link.send("new")
+    link.system.run(5.0)
+    assert link.arrived == ["new"]
 
 
 def test_a_restored_link_does_not_wait_for_what_was_lost():
-    wire = Wire(delay_s=60.0)
-    wire.say("old")
-    wire.system.ask("wire", CutLink())
-    wire.system.ask("wire", RestoreLink())
-    wire.system.ask("wire", SetLinkPolicy(policy=LinkPolicy(delay_s=0.1)))
-    wire.say("new")
-    wire.system.run(0.2)
-    assert wire.arrived == ["new"]
+    link = LinkBench(delay_s=60.0)
+    link.send("old")
+    link.system.ask("link", CutLink())
+    link.system.ask("link", RestoreLink())
+    link.system.ask("link", SetLinkPolicy(policy=LinkPolicy(delay_s=0.1)))
+    link.send("new")
+    link.system.run(0.2)
+    assert link.arrived == ["new"]
 
 
 def test_delay_and_jitter_hold_a_message_back_without_reordering():
-    wire = Wire(delay_s=0.1, jitter_s=0.1)
-    wire.say(*range(50))
-    wire.system.run(0.0999)
-    assert wire.arrived == []
-    wire.system.run(0.1002)
-    assert wire.arrived == list(range(50))
+    link = LinkBench(delay_s=0.1, jitter_s=0.1)
+    link.send(*range(50))
+    link.system.run(0.0999)
+    assert link.arrived == []
+    link.system.run(0.1002)
+    assert link.arrived == list(range(50))
 
 
 def test_a_reordering_link_reorders_and_loses_nothing():
-    wire = Wire(delay_s=0.1, jitter_s=0.1, reorder=0.5)
-    wire.say(*range(50))
-    wire.system.run(1.0)
-    assert wire.arrived != list(range(50))
-    assert sorted(wire.arrived) == list(range(50))
+    link = LinkBench(delay_s=0.1, jitter_s=0.1, reorder=0.5)
+    link.send(*range(50))
+    link.system.run(1.0)
+    assert link.arrived != list(range(50))
+    assert sorted(link.arrived) == list(range(50))
 
 
-def test_loss_and_duplicates_come_in_about_the_shares_asked_for_and_are_counted():
-    wire = Wire(loss=0.3, duplicate=0.2)
-    wire.say(*range(1000))
-    wire.system.run(1.0)
-    status = wire.status()
+def test_loss_and_duplication_have_about_the_requested_rates_and_are_counted():
+    link = LinkBench(loss=0.3, duplicate=0.2)
+    link.send(*range(1000))
+    link.system.run(1.0)
+    status = link.status()
     assert 240 < status.lost_random < 360
     assert 90 < status.duplicated < 190
-    assert len(wire.arrived) == 1000 - status.lost_random + status.duplicated == status.delivered
+    assert len(link.arrived) == 1000 - status.lost_random + status.duplicated == status.delivered
 
 
 def test_a_full_window_loses_what_does_not_fit_and_takes_more_once_there_is_room():
-    wire = Wire(delay_s=1.0, window=3)
-    wire.say(*range(5))
-    wire.system.run(1.0)
-    wire.say(5)
-    wire.system.run(1.0)
-    assert wire.arrived == [0, 1, 2, 5]
-    assert wire.status().lost_full == 2
+    link = LinkBench(delay_s=1.0, window=3)
+    link.send(*range(5))
+    link.system.run(1.0)
+    link.send(5)
+    link.system.run(1.0)
+    assert link.arrived == [0, 1, 2, 5]
+    assert link.status().lost_full == 2
 
 
 def test_a_new_policy_holds_from_now_on():
-    wire = Wire(delay_s=1.0)
-    wire.say("slow")
-    wire.system.run(1.0)
-    wire.system.ask("wire", SetLinkPolicy(policy=LinkPolicy()))
-    wire.say("fast")
-    wire.system.run(0)
-    assert wire.arrived == ["slow", "fast"]
+    link = LinkBench(delay_s=1.0)
+    link.send("slow")
+    link.system.run(1.0)
+    link.system.ask("link", SetLinkPolicy(policy=LinkPolicy()))
+    link.send("fast")
+    link.system.run(0)
+    assert link.arrived == ["slow", "fast"]
 
 
 @pytest.mark.parametrize("policy", [LinkPolicy(), LinkPolicy(delay_s=0.001)], ids=["no delay", "less delay"])
 def test_messages_after_a_change_of_policy_do_not_overtake_those_in_flight(policy: LinkPolicy):
-    wire = Wire(delay_s=1.0)
-    wire.say("slow")
-    wire.system.run(0.5)
-    wire.system.ask("wire", SetLinkPolicy(policy=policy))
-    wire.say("second", "third")
-    wire.system.run(0.4)
-    assert wire.arrived == [] and wire.status().in_flight == 3
-    wire.system.run(0.2)
-    assert wire.arrived == ["slow", "second", "third"]
-    wire.say("fast")
-    wire.system.run(policy.delay_s)
-    assert wire.arrived[3:] == ["fast"]
+    link = LinkBench(delay_s=1.0)
+    link.send("slow")
+    link.system.run(0.5)
+    link.system.ask("link", SetLinkPolicy(policy=policy))
+    link.send("second", "third")
+    link.system.run(0.4)
+    assert link.arrived == [] and link.status().in_flight == 3
+    link.system.run(0.2)
+    assert link.arrived == ["slow", "second", "third"]
+    link.send("fast")
+    link.system.run(policy.delay_s)
+    assert link.arrived[3:] == ["fast"]
 
 
 def test_cutting_one_direction_leaves_the_other(yard: CheckedYard):
@@ -172,7 +172,7 @@ def test_an_address_may_be_spelt_either_way(yard: CheckedYard):
 
 
 @pytest.mark.slow
-def test_a_star_is_every_other_node_and_what_is_named_beats_it(yard: CheckedYard):
+def test_a_star_means_all_other_nodes_and_a_named_node_overrides_it(yard: CheckedYard):
     one, *others = [f"localhost:{8001 + number}" for number in range(5)]
 
     yard.ask(SetConnections(matrix={"node_0": {"*": 0, "node_4": 1}, "*": {"node_0": 0}}))
@@ -208,7 +208,7 @@ def test_a_policy_for_an_unknown_node_is_refused_with_the_known_ones(yard: Check
 
 
 @pytest.mark.parametrize("crashes", [cluster_actor("0"), "orchestrator", HOST, link_actor("0", "node_0", "node_1")])
-def test_a_link_keeps_its_cut_and_its_policy_when_the_front_door_the_host_or_the_link_restarts(
+def test_a_link_keeps_its_cut_and_its_policy_when_the_cluster_the_host_or_the_link_restarts(
     yard: CheckedYard, crashes: str
 ):
     pair = ("node_0", "node_1")

@@ -75,7 +75,7 @@ def test_a_removed_node_leaves_and_just_its_replicas_move(yard: CheckedYard, whi
 
 
 @pytest.mark.slow
-def test_a_node_that_falls_silent_is_replaced_within_a_second_and_back_again_runs_nothing_twice(yard: CheckedYard):
+def test_a_silent_node_is_replaced_within_a_second_and_runs_nothing_twice_when_it_returns(yard: CheckedYard):
     yard.submit(web=50)
     yard.settle()
     node = next(name for name in yard.names() if name != yard.leader())
@@ -129,7 +129,7 @@ def test_all_five_voters_are_replaced_one_after_another(yard: CheckedYard):
     assert sum(yard.placed("web").values()) == 50
 
 
-def test_a_node_of_an_old_name_comes_back_as_a_new_one(yard: CheckedYard):
+def test_a_node_with_the_name_of_a_removed_one_starts_as_a_new_node(yard: CheckedYard):
     """With an empty log and its old vote it could elect itself, and everything agreed would be lost."""
     yard.ask(RemoveNodeRequest(address="node_2"))
     yard.settle()
@@ -140,7 +140,7 @@ def test_a_node_of_an_old_name_comes_back_as_a_new_one(yard: CheckedYard):
 
 
 @pytest.mark.slow
-def test_beyond_five_nodes_are_workers_that_run_replicas_and_answer():
+def test_nodes_after_the_fifth_are_workers_that_run_replicas_and_answer():
     with CheckedYard(nodes=7) as yard:
         yard.settle()
         yard.submit(web=70)
@@ -151,7 +151,7 @@ def test_beyond_five_nodes_are_workers_that_run_replicas_and_answer():
         assert len(yard.running()["node_6"]) == 10
 
 
-def test_a_node_says_the_capacity_that_was_agreed_on_and_not_the_one_it_was_started_with():
+def test_a_node_reports_its_capacity_from_the_log_instead_of_its_initial_one():
     with CheckedYard(nodes=7) as yard:
         yard.settle()
         for node in ("node_1", "node_6"):
@@ -221,7 +221,7 @@ def test_a_node_is_known_by_its_address_in_any_spelling_of_this_machine(yard: Ch
         yard.ask(AskNode(node="elsewhere:8002"))
 
 
-def test_a_node_whose_address_is_not_that_of_its_name_is_not_removed(yard: CheckedYard):
+def test_a_node_is_not_removed_if_the_given_name_and_address_disagree(yard: CheckedYard):
     with pytest.raises(InvalidRequest, match="localhost:8001 is not node_1 but node_0") as caught:
         yard.ask(RemoveNodeRequest(address="localhost:8001", name="node_1"))
     assert caught.value.path == "$.id" and "node_0" in yard.names()
@@ -287,7 +287,7 @@ def test_settings_with_which_nothing_would_ever_run_are_refused(name: str):
             OrchestratorSettings(capacity=10**12)
 
 
-def test_a_node_with_a_capacity_that_means_nothing_is_refused(yard: CheckedYard):
+def test_a_node_with_an_invalid_capacity_is_refused(yard: CheckedYard):
     for capacity in (0, -5, 10**12):
         with pytest.raises(InvalidRequest, match=f"capacity {capacity} is out of range") as caught:
             yard.ask(AddNodeRequest(capacity=capacity))

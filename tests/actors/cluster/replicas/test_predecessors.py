@@ -51,7 +51,7 @@ class Database(EngineYard):
 def test_a_database_continues_on_another_node_once_that_of_the_failed_one_has_ended() -> None:
     with Database(nodes=3, disks=DiskFaults(sync_ms=0.5)) as yard:
         home = yard.home()
-        disk = yard.front()._home._storages[home]
+        disk = yard.front()._data._storages[home]
         disk.faults = replace(disk.faults, is_full=True)
         yard.change("web")
         yard.until_alone(lambda: yard.state().node(home).status == "down")

@@ -118,7 +118,7 @@ def test_the_same_idempotency_key_is_the_same_call(yard: CheckedYard):
 
 
 @pytest.mark.slow
-def test_an_idempotency_key_holds_across_a_crash_of_the_front_door(yard: CheckedYard):
+def test_an_idempotency_key_survives_a_crash_of_the_cluster_actor(yard: CheckedYard):
     body = {"container": {"id": 5, "replicas": 25}}
     first = yard.ask(SubmitServiceCall(body=body, idempotency_key="k", wait_s=5.0))
     yard.crash("cluster/0")
@@ -195,7 +195,7 @@ def test_a_leader_takes_no_command_before_the_one_that_its_session_sent_ahead_of
 
 
 @pytest.mark.slow
-def test_the_front_door_starts_anew_when_the_cluster_has_forgotten_it(yard: CheckedYard):
+def test_the_cluster_actor_opens_a_new_session_when_its_session_has_expired(yard: CheckedYard):
     """Its session expired: service calls have ids, so they are sent again under another one, and none is lost."""
     yard.submit(web=1)
     yard.settle()
@@ -217,7 +217,7 @@ def test_the_front_door_starts_anew_when_the_cluster_has_forgotten_it(yard: Chec
         ([], "$"),
     ],
 )
-def test_a_call_that_makes_no_sense_is_refused_with_its_path(yard: CheckedYard, body, path):
+def test_an_invalid_call_is_refused_with_its_path(yard: CheckedYard, body, path):
     with pytest.raises(InvalidRequest) as caught:
         yard.ask(SubmitServiceCall(body=body))
     assert caught.value.path == path and caught.value.hint

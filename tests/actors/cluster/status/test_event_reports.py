@@ -81,7 +81,7 @@ def test_a_gap_is_asked_about_once_however_much_follows_it(yard: CheckedYard):
     leader, front = yard.node(yard.leader()), yard.front()
     asked: list[ResendEvents] = []
     leader._handlers[ResendEvents] = asked.append
-    after = front._home.told_index + 1
+    after = front._data.told_index + 1
     behind = [Happening(index=index, after=index - 1, events=()) for index in range(after + 1, after + 101)]
 
     for _ in range(2):
@@ -122,7 +122,7 @@ def test_news_that_nobody_has_any_more_are_owned_to_be_lost(monkeypatch: pytest.
         yard.settle()
         handlers = yard.front()._handlers
         taken, handlers[EventReport] = handlers[EventReport], lambda _: None
-        told = yard.front()._home.told_index
+        told = yard.front()._data.told_index
         for name in ("a", "b", "c"):
             submit(yard, **{name: 1})
         handlers[EventReport] = taken
