@@ -26,7 +26,7 @@ class Flush(Message, frozen=True, kw_only=True, gc=False):
 
 
 class Proposer(Actor):
-    """Commands that wait, and those that are in the log and not applied yet."""
+    """Tracks the commands of clients from their arrival until they are applied."""
 
     # For the same reason as in Member.
     __slots__ = ("_next_ref", "_proposals", "_queued", "_taken", "_taken_term", "_waiting")
@@ -47,7 +47,7 @@ class Proposer(Actor):
 
     @abstractmethod
     def step(self, event: Event) -> None:
-        """Hand one event to the core and carry out what it says."""
+        """Pass an event to the core, and carry out the result."""
 
     def _submit(self, message: Submit) -> None:
         """Queue a command. All commands that wait at the next flush become one proposal. If none is waiting, this

@@ -24,7 +24,7 @@ class ReplicatedMachine(Protocol):
     code takes effect once the members have agreed on it. `previous` is the class of the version before, which applies
     all commands up to that point.
 
-    If the class has an attribute `group_time_ms`, that of the instance is set to the group's time before each command:
+    If the class has an attribute `group_time_ms`, it is set on the instance before each command. It counts the
     milliseconds during which the group had a leader, rounded down to a tenth of a second.
     """
 

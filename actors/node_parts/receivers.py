@@ -14,7 +14,7 @@ _TAGS = b"-receiver"
 
 
 def receivers_in_log(node: NodeAccess) -> tuple[Receiver, ...]:
-    """Those that there will be once all entries of this node are applied."""
+    """List the receivers that will exist once this node has applied its whole log."""
     by_name = {receiver.name: receiver for receiver in node.state.notifying().receivers}
     raft = node.raft
     for payload in raft.entries(node.applied + 1, raft.last_index + 1)[1]:

@@ -7,7 +7,7 @@
 # config.py       timeouts and limits
 #
 # elections.py    who leads
-# replication.py  followers receive the leader's entries, replace those that contradict them, and commit
+# replication.py  followers receive the leader's entries, replace conflicting ones, and commit
 # log.py          the entries; snapshots.py replaces old ones
 # progress.py     what the leader knows of each follower
 # read_index.py   reads without a log entry

@@ -1,6 +1,6 @@
 """The input of a member (messages and events) and its output (Ready), all of them values.
 
-The terms are those of Ongaro's dissertation ("Consensus: Bridging Theory and Practice", 2014). All values are
+The terms come from Ongaro's dissertation ("Consensus: Bridging Theory and Practice", 2014). All values are
 immutable and acyclic, so the garbage collector can ignore them (gc=False).
 """
 
@@ -348,8 +348,8 @@ class SnapshotChunkRequest(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class Apply(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """Committed entries in order, each returned exactly once. `is_application` distinguishes those of the
-    application."""
+    """Committed entries in order, each returned exactly once. `is_application` tells the application's entries
+    from Raft's own."""
 
     first_index: int
     terms: tuple[int, ...]
@@ -415,7 +415,7 @@ class Ready(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
     1. install             start to write this snapshot; drop entries that were not applied yet, and restore the state
                            machine; once it is durable `step(SnapshotInstalled)`, before any later write's `done`.
-    2. persist             start to write it; all writes, including those of install, stay in order.
+    2. persist             start to write it; all writes, including the snapshot's, stay in order.
     3. send                immediately, without waiting for the write.
     4. send_after_durable  only after `persist` is durable (never set without one); then `step(persist.done)`.
     5. apply               pass the entries to the state machine, in order; may happen before the write is durable.

@@ -364,7 +364,7 @@ def on_append(raft: "Raft", message: Append) -> None:
         match=match,
         round=message.round,
     )
-    # New entries are written in this step, and their acknowledgement waits for that. That of a heartbeat never does.
+    # New entries are written in this step, so their acknowledgement waits. The reply to a heartbeat never waits.
     (raft.acks if new else raft.out).append(reply)
 
 
@@ -377,7 +377,7 @@ def hear_leader(raft: "Raft", leader: str) -> None:
 
 
 def learn_commit(raft: "Raft", commit: int) -> None:
-    """A follower only applies a commit index as far as its log is known to match that of the leader."""
+    """A follower only applies a commit index as far as its log is known to match the leader's."""
     if commit > raft.verified_index:
         commit = raft.verified_index
     if commit > raft.commit_index:
@@ -522,7 +522,12 @@ def advance_commit(raft: "Raft") -> None:
         a, b, c = voters[0].match, voters[1].match, voters[2].match
         if a > b:
             a, b = b, a
-        agreed = b if b < c else (c if c > a else a)
+        if b < c:
+            agreed = b
+        elif c > a:
+            agreed = c
+        else:
+            agreed = a
     else:
         agreed = reached_by_majority([progress.match for progress in voters])
     if len(raft.voter_sets) > 1:

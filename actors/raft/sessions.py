@@ -50,7 +50,7 @@ class Applied(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
     @property
     def result(self) -> Any:
-        """The decoded answer. That of a retry is identical to the first one (a tuple is returned as a list)."""
+        """The decoded answer. A retry gets the same answer as the first attempt. Tuples become lists."""
         return self.decode(self.answer)
 
 
@@ -167,8 +167,12 @@ class Sessions:
     def snapshot(self) -> bytes:
         """The state of the state machine and the session table, which only make sense together."""
         parts = (self._table(), list(self._expired), self.machine.snapshot())
-        more = (self.now_ms, self.ahead) if self.ahead else (self.now_ms,) if self.now_ms else ()
-        return _ENCODER.encode((*parts, *more))
+        # Fields at the end are omitted while they are empty.
+        if self.ahead:
+            return _ENCODER.encode((*parts, self.now_ms, self.ahead))
+        if self.now_ms:
+            return _ENCODER.encode((*parts, self.now_ms))
+        return _ENCODER.encode(parts)
 
     def snapshot_slices(self) -> Generator[None, None, bytes]:
         """Create `snapshot` in steps: yields after each one that may take milliseconds, and returns the bytes."""
@@ -193,7 +197,7 @@ class Sessions:
                 _Session(
                     row.last_index,
                     row.acknowledged,
-                    {one.sequence: (one.answer, one.check) for one in row.results},
+                    {result.sequence: (result.answer, result.check) for result in row.results},
                     row.last_ms,
                 ),
             )

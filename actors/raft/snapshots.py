@@ -145,7 +145,7 @@ class Incoming:
         self._early: dict[int, bytes] = {}
 
     def add(self, offset: int, data: bytes, limit: int) -> None:
-        """Append the next part, store a limited number of early ones, and drop those that were already received."""
+        """Append the next part, store a limited number of early ones, and drop duplicates."""
         # Parts beyond the window were sent before this member restarted.
         if offset < self.received or (offset > self.received and offset + len(data) > self.received + limit):
             return
@@ -213,7 +213,7 @@ def _collect(raft: "Raft", message: InstallSnapshot) -> None:
 def _install(raft: "Raft", message: InstallSnapshot, data: bytes) -> None:
     """The log starts again after the snapshot. Until that is durable, none of it is acknowledged."""
     index, term, membership = message.index, message.snapshot_term, message.membership
-    # Until then, the disk contains the old log, which counts as far as it matches that of the leader. Writes in
+    # Until then, the disk contains the old log, which counts as far as it matches the leader's log. Writes in
     # progress count as well once they are durable, because their acknowledgement is sent then.
     agreed_index = max(raft.commit_index, raft.verified_index)
     raft.durable_index = min(raft.durable_index, agreed_index)

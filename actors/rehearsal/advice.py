@@ -99,17 +99,19 @@ def confirm_proposal(
         effects = {kind: pair for kind, pair in harms.items() if _is_much_better(*pair)}
         if effects or is_needed:
             advice.append(Advice(service=service, proposal=proposal, effects=effects))
-    has_moved = any(_is_much_less(new.down_s, old.down_s) for one in advice for old, new in one.effects.values())
+    has_moved = any(_is_much_less(new.down_s, old.down_s) for item in advice for old, new in item.effects.values())
     return advice if has_moved or not proposal.moves else []
 
 
 def measure_harm(project: Project, service: str, rows: Sequence[Verdicts]) -> Harm:
     """Find the worst that these events do to a service, apart from what it depends on."""
     sources = {mount.source for mount in project.specs[service].volumes if mount.source}
-    data = [one for row in rows for one in row.data.values() if one.service == service or one.mount.source in sources]
+    data = [
+        loss for row in rows for loss in row.data.values() if loss.service == service or loss.mount.source in sources
+    ]
     return Harm(
         down_s=max((row.downtimes[service].own_s for row in rows if service in row.downtimes), default=0.0),
-        lost_s=max((one.lost_s for one in data), default=0.0),
+        lost_s=max((loss.lost_s for loss in data), default=0.0),
     )
 
 

@@ -139,7 +139,8 @@ def _deploy(project: Project, changes: Document) -> Action:
     document = merge_documents(project.document, [{"services": ties}, {"services": changes}])
     mounts = [mount for service in document["services"].values() for mount in service.get("volumes", ())]
     delays_s = [backup.restore_after_s or 0.0 for backup in find_backups(project).values()]
-    for volume in [*document["volumes"].values(), *mounts] if max(delays_s, default=0.0) > MAX_RESTORE_DELAY_S else ():
-        if isinstance(volume, dict) and (volume.get(OURS) or {}).get("on_loss"):
-            volume[OURS]["on_loss"] = {"restore_after": f"{MAX_RESTORE_DELAY_S:g}s"}
+    if max(delays_s, default=0.0) > MAX_RESTORE_DELAY_S:
+        for volume in [*document["volumes"].values(), *mounts]:
+            if isinstance(volume, dict) and (volume.get(OURS) or {}).get("on_loss"):
+                volume[OURS]["on_loss"] = {"restore_after": f"{MAX_RESTORE_DELAY_S:g}s"}
     return Action("deploy", {"stack": project.stack} | document)

@@ -76,9 +76,9 @@ def has_data(project: Project, name: str) -> bool:
 def may_migrate(project: Project, name: str) -> bool:
     """Check whether a service has data, or depends on one that has, directly or not."""
     reached = [name]
-    for one in reached:
-        reached += [other for other in project.specs[one].depends_on if other not in reached]
-    return any(has_data(project, one) for one in reached)
+    for service in reached:
+        reached += [other for other in project.specs[service].depends_on if other not in reached]
+    return any(has_data(project, service) for service in reached)
 
 
 def passes_visitors(project: Project, name: str) -> bool:
@@ -91,7 +91,7 @@ def _is_store(project: Project, name: str) -> bool:
 
 
 def _find_image(project: Project, name: str) -> str:
-    """The name of a built image contains that of the stack, which says nothing about the service."""
+    """Ignore built images, because their names contain the stack's name, which says nothing about the service."""
     return "" if name in project.built else project.specs[name].image
 
 

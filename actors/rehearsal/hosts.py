@@ -27,7 +27,7 @@ class RehearsedNode(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RehearsedHost(msgspec.Struct, frozen=True, kw_only=True):
-    """A host with its nodes, which fail together. `resources` are those that other stacks leave free."""
+    """A host with its nodes, which fail together. `resources` is what other stacks leave free."""
 
     nodes: tuple[RehearsedNode, ...]
     resources: dict[str, int] = {}

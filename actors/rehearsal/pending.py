@@ -27,18 +27,20 @@ def find_pending(inside: Inside, hosts: SimulatedHosts) -> Pending | None:
         return "grace period" if 2 * len(reachable) > len(hosts.hosts) else "election"
     if leader.loop.controllers.nodes.awaited:
         return "grace period"
-    return "restore" if _awaits_restore(leader) else "copy" if _awaits_copy(leader) else None
+    if _awaits_restore(leader):
+        return "restore"
+    return "copy" if _awaits_copy(leader) else None
 
 
 def _awaits_restore(leader: Node) -> bool:
     state = leader.state
     records, table = state.volumes.backups(), state.node_table()
-    for one in state.volumes.backed_up():
-        record, engines = records.get(one.volume), state.volume_table().engines_with(one.volume)
+    for backup in state.volumes.backed_up():
+        record, engines = records.get(backup.volume), state.volume_table().engines_with(backup.volume)
         if record is None or record.job is not None or record.awaits_restore:
             return True
         is_away = bool(engines) and not any(map(table.is_reachable, engines))
-        if is_away and one.settings.restore_after_s is not None and state.volumes.target_after_loss(one.volume):
+        if is_away and backup.settings.restore_after_s is not None and state.volumes.target_after_loss(backup.volume):
             return True
     return False
 

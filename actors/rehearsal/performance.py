@@ -52,7 +52,7 @@ class Observation(msgspec.Struct, frozen=True, kw_only=True):
     unplaced: dict[str, int]
     """The number of additional replicas that wait for a host in the end, by service."""
     steps: tuple[Step, ...]
-    """Those that follow the preparation."""
+    """The steps after the preparation."""
 
 
 class _Progress(NamedTuple):
@@ -119,7 +119,8 @@ class Performance:
         first, before, specs = len(self._steps), self._read_progress(), self.project.specs
         self._play_actions([make_action(self.project, event)])
         outages = self._watch_until_calm(find_broken_services(self.project, event), is_crash=event.kind == "crash")
-        view, node = self._simulation.view, "" if event.host is None else name_node(event.host)
+        view = self._simulation.view
+        node = "" if event.host is None else name_node(event.host)
         waiting = {name: now.pending - before[name].pending for name, now in self._read_progress().items()}
         return Observation(
             outages=outages,

@@ -43,7 +43,7 @@ class Surroundings(msgspec.Struct, frozen=True, kw_only=True):
 
     hosts: tuple[RehearsedHost, ...]
     is_copied: bool = False
-    """Whether the hosts are those of a real cluster."""
+    """Whether the hosts were copied from a real cluster."""
     places: dict[str, tuple[int, ...]] = {}
     """Where the replicas of services run. Of a database with standbys, only the primary counts."""
     ties: dict[str, tuple[int, ...]] = {}
@@ -58,14 +58,14 @@ class Surroundings(msgspec.Struct, frozen=True, kw_only=True):
     paths: dict[str, str] = {}
     """The relative paths of the project, by the sources that their mounts have in the simulation."""
     settings: frozenset[str] = frozenset()
-    """Those of these sources that contain settings or source code, and no data."""
+    """The sources that contain settings or source code, and no data."""
     sendable: frozenset[str] = frozenset()
     """The sources that are only read or contain settings, and that `--send` accepts."""
     replace_after_s: float = REPLACE_AFTER_S
 
 
 class Project(msgspec.Struct, frozen=True, kw_only=True):
-    """A stack as it is simulated. `specs` are those of the `document`, by their names in the cluster."""
+    """A stack as it is simulated. `specs` has the services of the `document`, by their names in the cluster."""
 
     stack: str
     document: Document
@@ -233,8 +233,8 @@ def _list_anonymous_volumes(name: str, spec: ServiceSpec, surroundings: Surround
         paths = [str(path) for path in map(PurePosixPath, declared) if path not in targets]
         return [path for path in paths if not stays_empty(spec.image, path)]
     path = find_declared_volume(spec.image) or (UNKNOWN_PATH if name in surroundings.with_image_volumes else "")
-    # A mount below the usual path is that of another version of the image. One above it only gets the data if the
-    # program is told so.
+    # A mount below the usual path is meant for another version of the image. A mount above it only gets the data if
+    # the program is configured for that.
     is_mounted = any(target.is_relative_to(path) for target in targets)
     if (configured := spec.env.get("PGDATA")) and not PurePosixPath(configured).is_relative_to(path):
         is_mounted |= any(map(PurePosixPath(configured).is_relative_to, targets))

@@ -52,7 +52,9 @@ def propose_against_releases(project: Project, rows: Sequence[Verdicts]) -> Iter
 
 def _propose_updates(project: Project, name: str, *, waits: bool) -> Iterator[Proposal]:
     spec = project.specs[name]
-    action = "" if spec.update.failure_action else "pause" if may_migrate(project, name) else "rollback"
+    action = ""
+    if not spec.update.failure_action:
+        action = "pause" if may_migrate(project, name) else "rollback"
     on_failure = {"failure_action": action} if action else {}
 
     def propose(config: Document, more: Document, *costs: Cost) -> Proposal:

@@ -44,7 +44,7 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     override: Document = {}
     """The file with all of this advice."""
     advised: Report | None = None
-    """The same rehearsal with that file."""
+    """The result of rehearsing that file."""
 
 
 class Rehearsal:
@@ -81,7 +81,7 @@ class Rehearsal:
             return report if self._change is None else self._add_advice(report, self._change)
 
     def _add_advice(self, report: Report, change: ChangeProject) -> Report:
-        """Try the best proposal for each weakness. Those that fail make way for the next, until all have helped."""
+        """Try the best proposal for each weakness. Replace each one that fails with the next, until all help."""
         project, rows = self._project, report.rows
         weaknesses: list[Choices] = [
             *propose_against_losses(project, rows, change),
@@ -125,13 +125,15 @@ class Rehearsal:
     ) -> tuple[list[Advice], list[Proposal]]:
         """Return the advice that has helped, and the proposals that have not."""
         if absent := runs.absent.difference(before.absent):  # What does not start has no downtime either.
-            return [], [one for one in proposals if not absent.isdisjoint(one.services)] or [*proposals]
+            return [], [proposal for proposal in proposals if not absent.isdisjoint(proposal.services)] or [*proposals]
         # Replicas may now run on other hosts, so the loss of each host counts, also if only one was asked for.
-        kinds = {kind for one in proposals for kind in one.kinds} & {event.kind for event in self._events}
+        kinds = {kind for proposal in proposals for kind in proposal.kinds} & {event.kind for event in self._events}
         after = runs.judge([event for event in list_events(runs.project) if event.kind in kinds])
-        confirmed = [confirm_proposal(one, self._project, before.rows, runs.project, after) for one in proposals]
-        failed = [one for one, advice in zip(proposals, confirmed, strict=True) if not advice]
-        return [one for advice in confirmed for one in advice], failed
+        confirmed = [
+            confirm_proposal(proposal, self._project, before.rows, runs.project, after) for proposal in proposals
+        ]
+        failed = [proposal for proposal, advice in zip(proposals, confirmed, strict=True) if not advice]
+        return [item for advice in confirmed for item in advice], failed
 
     def _observe_events(self, runs: Sequence[Run]) -> list[Observation]:
         self._total = max(self._total, self._done + len(runs))

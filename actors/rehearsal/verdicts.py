@@ -38,7 +38,9 @@ class Downtime(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def verdict(self) -> Literal["stays-up", "returns", "waits"]:
-        return "waits" if self.down_s == inf else "returns" if self.down_s else "stays-up"
+        if self.down_s == inf:
+            return "waits"
+        return "returns" if self.down_s else "stays-up"
 
 
 class DataVerdict(msgspec.Struct, frozen=True, kw_only=True):
@@ -107,7 +109,7 @@ def select_worst(runs: Sequence[Verdicts]) -> Verdicts:
             for name in runs[0].downtimes
         },
         data={worst.volume: worst for worst in data},
-        unplaced={name: max(one.unplaced.get(name, 0) for one in runs) for run in runs for name in run.unplaced},
+        unplaced={name: max(other.unplaced.get(name, 0) for other in runs) for run in runs for name in run.unplaced},
     )
 
 
@@ -167,7 +169,9 @@ def _list_data_mounts(project: Project, service: str) -> list[Mount]:
     """List the mounts to which a service writes data that only one host has. Jobs only keep that in named ones."""
     spec, settings = project.specs[service], project.surroundings.settings
     mounts = (*spec.volumes, *[Mount(target=path) for path in project.image_volumes.get(service, ())])
-    anonymous = [one for one in mounts if one.type == "volume" and not one.source and project.is_lasting(service)]
+    anonymous = [
+        mount for mount in mounts if mount.type == "volume" and not mount.source and project.is_lasting(service)
+    ]
     staying = [mount for mount in staying_mounts(spec.volumes) if mount.source not in settings]
     return [mount for mount in (*staying, *anonymous) if not mount.read_only]
 

@@ -86,7 +86,7 @@ def run_campaign(
     """Run a scenario with these seeds. Ends early once `stop_at` of them have failed (None: never). These are the
     lowest ones that fail, regardless of the number of workers.
 
-    `clock` overrides that of the scenario. `executor` has a method `submit` as in `concurrent.futures`. Raises the
+    `clock` overrides the scenario's clock. `executor` has a method `submit` as in `concurrent.futures`. Raises the
     exceptions of the workers.
     """
     campaign = Campaign(seeds=len(seeds), failures=[])

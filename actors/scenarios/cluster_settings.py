@@ -25,8 +25,9 @@ ENGINE_OF_HOSTS = EngineShape(call="100ms")
 def make_settings(
     shape: ClusterShape, nodes: int | None, capacity: int | None, observe: Any, seed: int
 ) -> OrchestratorSettings:
-    """Make the settings of the only server, or those that all separate hosts share."""
-    count, has_hosts = shape.count_nodes() if nodes is None else nodes, shape.hosts is not None
+    """Make the settings of the only server, or the settings that all separate hosts share."""
+    count = shape.count_nodes() if nodes is None else nodes
+    has_hosts = shape.hosts is not None
     engines: dict[Kind, Runtime | SimulatedEngine] = {}
     node_engines: dict[str, SimulatedEngine] = {}
     if shape.engine is not None and not has_hosts:

@@ -160,7 +160,9 @@ class _Checker:
 
     def _match_items(self, one: _Sort, other: _Sort) -> None:
         for sort, literals in ((one.name, other.literals), (other.name, one.literals)):
-            for literal in literals if sort not in ("", "literal") else ():
+            if sort in ("", "literal"):
+                continue
+            for literal in literals:
                 self._check_literal(sort, literal)
 
     def _check_literal(self, sort: str, literal: ast.Constant) -> None:

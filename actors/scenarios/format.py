@@ -160,7 +160,7 @@ class ClusterShape(Shape, frozen=True, kw_only=True, forbid_unknown_fields=True,
 
     hosts: Hosts | None = None
     start_times: dict[Service, Duration] = {}
-    """How long the replicas of services need until they answer, and how long those of jobs run."""
+    """By service: how long its replicas need until they answer or, for a job, how long they run."""
     one_machine: bool = False
     nodes: Annotated[int, Meta(ge=1, le=MAX_NODES)] = 5
     capacity: Annotated[int, Meta(ge=1, le=1_000_000_000)] = 100

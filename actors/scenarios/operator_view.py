@@ -152,5 +152,7 @@ class OperatorView:
 
 def _suggest_name(name: str, known: list[str]) -> str:
     """The services of a stack have its name as a prefix, which is easily forgotten."""
-    prefixed = [one for one in known if one.endswith(f"_{name}")]
-    return f"; did you mean {prefixed[0]!r}?" if prefixed else nearest(name, known[:100]) if known else ""
+    for candidate in known:
+        if candidate.endswith(f"_{name}"):
+            return f"; did you mean {candidate!r}?"
+    return nearest(name, known[:100]) if known else ""

@@ -99,7 +99,7 @@ class _Reader:
         self._projects: dict[Path, LoadedProject] = {}
         self.knows_nodes = True
         self.clusters = ["0"]
-        """Cluster 0, and those that previous steps create in it."""
+        """Cluster 0, and the nested clusters that previous steps create."""
         self._specs: dict[str, list[ServiceSpec]] = {}
         """The specs of services after the previous steps, because a later step may only contain changes."""
         self.asked: list[tuple[str, Path]] = []
@@ -145,13 +145,17 @@ class _Reader:
         for name, path in self.asked:
             if name not in self.nodes:
                 self._wrong(path, f"no node {name!r}{nearest(name, self.nodes)}")
-        for service in cluster.start_times if not self.document.mistakes and self.running is None else ():
-            if service not in self._specs:
-                hint = nearest(service, self._specs) if self._specs else ""
-                self._wrong(("cluster", "start_times", service), f"no step deploys {service!r}{hint}", key=True)
+        if not self.document.mistakes and self.running is None:
+            self._check_start_times(cluster)
         if self.document.mistakes:
             raise WrongScenario(self.document.mistakes)
         return scenario
+
+    def _check_start_times(self, cluster: ClusterShape) -> None:
+        for service in cluster.start_times:
+            if service not in self._specs:
+                hint = nearest(service, self._specs) if self._specs else ""
+                self._wrong(("cluster", "start_times", service), f"no step deploys {service!r}{hint}", key=True)
 
     def _wrong(self, path: Path, message: str, *, key: bool = False) -> None:
         self.document.wrong(path, message, key=key)
@@ -235,7 +239,9 @@ class _Reader:
             return None
         # Valid parts are checked even if others contain errors.
         faults = said.get("faults")
-        for verb in faults if isinstance(faults, dict) else ():
+        if not isinstance(faults, dict):
+            faults = {}
+        for verb in faults:
             if verb not in FAULTS:
                 self._wrong(
                     ("chaos", "faults", verb),
@@ -386,8 +392,9 @@ class _Reader:
                 self._target(target, (*path, target), key=True)
         if verb in CHECKS:
             roles, leader = said.get("roles"), said.get("leader")
-            for node in roles if isinstance(roles, dict) else ():
-                self._node(node, (*path, "roles", node), key=True)
+            if isinstance(roles, dict):
+                for node in roles:
+                    self._node(node, (*path, "roles", node), key=True)
             if isinstance(leader, str):
                 self._node(leader, (*path, "leader"))
 
@@ -496,8 +503,9 @@ class _Reader:
             return [self._converted(item, inner, (*path, at)) for at, item in enumerate(value)]
         if get_origin(kind) is dict and isinstance(value, dict):
             key_kind, inner = get_args(kind)
-            for key in value if get_origin(key_kind) is Annotated else ():
-                self._key(key, key_kind, (*path, key))
+            if get_origin(key_kind) is Annotated:
+                for key in value:
+                    self._key(key, key_kind, (*path, key))
             return {key: self._converted(item, inner, (*path, key)) for key, item in value.items()}
         if get_origin(kind) is Literal and value not in get_args(kind):
             is_text = isinstance(value, str)
@@ -525,8 +533,8 @@ class _Reader:
             if not value:
                 self._wrong(path, f"the list is empty; add {extra['expects']}")
                 return _WRONG
-            one = Annotated[str, *kind.__metadata__]
-            return [self._annotated(item, one, (*path, at)) for at, item in enumerate(value)]
+            item_kind = Annotated[str, *kind.__metadata__]
+            return [self._annotated(item, item_kind, (*path, at)) for at, item in enumerate(value)]
         if get_origin(plain) in (list, dict) and isinstance(value, get_origin(plain)):
             return self._collection(value, kind, extra, path)
         if plain is int:

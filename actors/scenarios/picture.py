@@ -43,8 +43,9 @@ class Picture:
         self.nodes = [_NodePicture(names[node["address"]], node["stats"], names) for node in answer["nodes"]]
         self.services = [_ServicePicture(service, names) for service in answer["services"]]
         down = [node.name for node in self.nodes if node.role == "down"]
-        for service in self.services if down else ():
-            service.discount_nodes(down, has_leader=self.leader is not None and self.leader not in down)
+        if down:
+            for service in self.services:
+                service.discount_nodes(down, has_leader=self.leader is not None and self.leader not in down)
         self.links = [
             _LinkPicture(names.get(source, source), names.get(target, target), not up)
             for source, row in answer["connections"].items()

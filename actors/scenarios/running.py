@@ -119,7 +119,7 @@ def play(
     with_messages: bool = False,
     door: Door | None = None,
 ) -> Outcome:
-    """Run the scenario once. `seed` and `clock` override those of the scenario. Without any, the seed is random.
+    """Run the scenario once. `seed` and `clock` override the file. If neither has a seed, it is random.
 
     With a `door`, it runs on an existing cluster (see Stage). Raises WrongScenario for steps that are not possible
     there, and Interrupted after Ctrl-C, once all faults have been undone.

@@ -34,7 +34,7 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
     """
 
     def calm(self) -> None:
-        """End all faults in all clusters: those of links, nodes, drains, disks and the engine. On an existing
+        """End all drains, and all faults of links, nodes, disks and engines, in all clusters. On an existing
         cluster, links return to their original state."""
         self.repair_engine()
         for cluster in self.clusters():
@@ -87,7 +87,9 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
     def _list_waiting(self) -> list[tuple[str, str]]:
         """List the services with pending replicas, each after its cluster."""
         views = {cluster: self.environment.view(cluster) for cluster in self.clusters()}
-        return [(cluster, one.name) for cluster, view in views.items() for one in view.services if one.pending]
+        return [
+            (cluster, service.name) for cluster, view in views.items() for service in view.services if service.pending
+        ]
 
     def _why_not_judged(self, why: str) -> str | None:
         """Faults that others have caused in an existing cluster, which may be the reason why it does not converge."""

@@ -1,4 +1,4 @@
-"""The basis of scenarios: a cluster with those nested in it, on one clock, and the faults that have to be undone. The
+"""The basis of scenarios: a cluster and its nested clusters on one clock, and the faults that have to be undone. The
 verbs are in verbs/, and `Simulation` (simulation.py) combines them."""
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class ScenarioFailed(AssertionError):
 
 
 class StepFailed(ScenarioFailed):
-    """A step could not be done, or what it waits for did not come. `seen`: as in `Failure`."""
+    """A step could not be carried out, or its result did not arrive in time. `seen`: as in `Failure`."""
 
     def __init__(self, message: str, seen: tuple[str, ...] = ()) -> None:
         super().__init__(message)

@@ -29,7 +29,7 @@ def _fits(value: Any, kind: Any) -> bool:
     plain = get_args(kind)[0] if get_origin(kind) is Annotated else kind
     origin = get_origin(plain) or plain
     if origin in (Union, UnionType):
-        return any(_fits(value, one) for one in get_args(plain))
+        return any(_fits(value, option) for option in get_args(plain))
     match value:
         case None:
             return origin is type(None)
@@ -74,7 +74,7 @@ def words_for(kind: Any) -> str:
         return str(extra.get("means") or extra.get("expects") or words_for(get_args(kind)[0]))
     origin, inner = get_origin(kind) or kind, get_args(kind)
     if origin in (Union, UnionType):
-        return either([words_for(one) for one in inner if one is not type(None)])
+        return either([words_for(option) for option in inner if option is not type(None)])
     if origin is Literal:
         return either([str(word) for word in inner])
     if _is_struct(origin):

@@ -74,7 +74,7 @@ class Yard(Verbs):
     _stage: LiveStage | VirtualStage | None = None
     """Applies faults and checks conditions. In real time, it is only created when a verb needs it."""
     _virtual: VirtualStage | None = None
-    """The same object as `_stage` in virtual time, and otherwise None."""
+    """In virtual time, this is `_stage`. In real time, it is None."""
 
     def __init__(
         self,

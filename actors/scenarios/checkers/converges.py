@@ -49,7 +49,7 @@ def _why_service(service: ServiceView) -> str | None:
         return f"{service.name} does not run: {service.given_up} of {service.replicas} replicas were given up"
     if service.update in ("updating", "rollback_started") and not service.pending:
         return f"the update of {service.name} is in progress"
-    # Replicas that have ended permanently do not run, and those of a job beyond `max_concurrent` wait for their turn.
+    # Replicas that have ended permanently do not run, and a job's replicas beyond `max_concurrent` wait for a turn.
     # A global service keeps its replicas on nodes that are no longer suitable if there is no other.
     if service.mode != "global" and service.placed > max(0, service.replicas - service.completed - service.given_up):
         return f"too many replicas of {service.name}"

@@ -33,5 +33,5 @@ class NoReplicaTwice(ReplicaChecker):
             return
         once, times = np.unique(np.concatenate([agent._running for agent in agents.values()]), return_counts=True)
         for task in once[times > 1].tolist():
-            one, other, *_ = [name for name, agent in agents.items() if task in agent._running]
-            raise self.broken(f"task {task} runs on {one} and on {other}")
+            first, other, *_ = [name for name, agent in agents.items() if task in agent._running]
+            raise self.broken(f"task {task} runs on {first} and on {other}")

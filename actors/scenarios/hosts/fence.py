@@ -8,14 +8,14 @@ from .machine import SimulatedHost
 
 
 def run_fence(host: SimulatedHost, now_ns: int) -> None:
-    """Knock where leases are overdue, and stop the replicas of those that have expired."""
+    """Probe for overdue leases, and stop the replicas whose leases have expired."""
     pools, now_ms = host.engine.pools, now_ns // NS_PER_MS
     for lease in pools.guard.list_overdue(now_ms):
         if host.table.knock(lease.heir) != "silent":
             pools.guard.record_answer(lease, now_ms)
     services = pools.guard.list_fenced(now_ms)
     replicas = host.engine.seen() if services else ()
-    running = [one.id for one in replicas if one.service in services and one.state == "running"]
+    running = [replica.id for replica in replicas if replica.service in services and replica.state == "running"]
     pools.signalled_ns = {id: pools.signalled_ns.get(id, now_ns) for id in running}
     for id, since_ns in pools.signalled_ns.items():
         pools.fenced[id] = None

@@ -53,7 +53,7 @@ class SimulatedHosts(Virtual):
         self._repositories = SimulatedRepositories()
         self._systems: list[Virtual] = [self]
         self.hosts: list[SimulatedHost] = []
-        """In the order in which they joined, including those that have left."""
+        """All hosts in the order in which they joined, even if they have left."""
         self.databases = DatabaseNetwork(lambda one, other: one == other or self.network.reaches(one, other))
         self.lost_data = LostData(self.hosts, self.databases, self._repositories)
         self.elsewhere = (self._forward_message,)
@@ -63,7 +63,7 @@ class SimulatedHosts(Virtual):
     def found_cluster(
         self, name: str, settings: OrchestratorSettings, engine: EngineFaults, start_times_s: Mapping[str, float]
     ) -> None:
-        """Start the first host. The other arguments also apply to those that join."""
+        """Start the first host. The other arguments also apply to the hosts that join."""
         self._settings, self._engine_faults, self._start_times_s = settings, engine, start_times_s
         self._repositories.epoch_ns = self.wall_ns - self.now_ns
         self.network = HostNetwork(self, self._random, settings.link)
@@ -191,15 +191,17 @@ class SimulatedHosts(Virtual):
                 heard = [other for other in serving if other != host.id and self.connects_replicas(host.id, other)]
                 host.table.hear_replicas(heard, self.now_ns)
                 has_fault = host.connector.probe_parts(partial(host.system.send, HOST_CONDITIONS))
-                stacks = {one.stack for one in host.engine.seen()} if has_fault else self._find_cut_off_stacks(host)
+                stacks = (
+                    {replica.stack for replica in host.engine.seen()} if has_fault else self._find_cut_off_stacks(host)
+                )
                 host.engine.set_cut_off(stacks)
 
     def _find_cut_off_stacks(self, host: SimulatedHost) -> set[str]:
         """Return the stacks with a service that only runs on hosts which this one has lost, and a third one reaches."""
 
         def list_services(ids: Iterable[str]) -> set[tuple[str, str]]:
-            replicas = [one for id in ids for one in self.network.hosts[id].engine.seen()]
-            return {(one.stack, one.service) for one in replicas if one.state == "running"}
+            replicas = [replica for id in ids for replica in self.network.hosts[id].engine.seen()]
+            return {(replica.stack, replica.service) for replica in replicas if replica.state == "running"}
 
         if not self.network.cuts:
             return set()
@@ -215,8 +217,8 @@ class SimulatedHosts(Virtual):
 
     def find_path(self, source: str, target: str) -> Path | None:
         """Return the path between the hosts of two nodes."""
-        one, other = self.find_host(source), self.find_host(target)
-        return None if one is None or other is None else (one.id, other.id)
+        start, end = self.find_host(source), self.find_host(target)
+        return None if start is None or end is None else (start.id, end.id)
 
     def list_reachable(self) -> list[SimulatedHost]:
         """List the hosts that visitors use: the largest group around one host that has power and is not isolated."""

@@ -44,7 +44,7 @@ class HostNetwork:
     def attach_host(self, host: SimulatedHost) -> None:
         """Add a host, whose table then knows which connections do not work."""
         self.hosts[host.id] = host
-        host.table.problems = lambda: {other: "not reachable" for one, other in self._closed if one == host.id}
+        host.table.problems = lambda: {other: "not reachable" for source, other in self._closed if source == host.id}
         host.table.knock = partial(self._knock_at, host.id)
 
     def _knock_at(self, one: str, other: str) -> Knock:
@@ -109,7 +109,9 @@ class HostNetwork:
         """Let the connections of a host break or return after the usual time. If the end of its server
         `is_announced`, because its machine closes the sockets, the others notice that at once."""
         for other in self.hosts:
-            for path in ((host.id, other), (other, host.id)) if other != host.id else ():
+            if other == host.id:
+                continue
+            for path in ((host.id, other), (other, host.id)):
                 is_connected = self._is_connected(path)
                 if is_connected != (path in self._closed):
                     self._checks.pop(path, None)

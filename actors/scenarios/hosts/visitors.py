@@ -32,8 +32,8 @@ def _answers_request(hosts: SimulatedHosts, host: SimulatedHost, domain: str) ->
     if port is None or not _works(host.proxy):
         return False
     gates = [gate.host for gate in host.proxy.elsewhere.get(port, ())]
-    others = [one for one in hosts.hosts if one.address in gates and hosts.network.reaches(host.id, one.id)]
-    return any(_has_ready_backend(one, port, hosts.now_ns) for one in (host, *others))
+    others = [other for other in hosts.hosts if other.address in gates and hosts.network.reaches(host.id, other.id)]
+    return any(_has_ready_backend(candidate, port, hosts.now_ns) for candidate in (host, *others))
 
 
 def _find_route(host: SimulatedHost, domain: str) -> Route | None:

@@ -13,7 +13,7 @@ from .lanes import Span, lanes_of, main_cluster, of_cluster
 
 def chrome_trace(events: Sequence[Event], messages: Sequence[Sent] = (), *, cluster: str | None = None) -> bytes:
     """JSON with spans as slices (next to their track if they are not nested), events as instants, replicas as
-    counters, and messages as arrows. Times are in microseconds. For one cluster, by default that of `lanes_of`."""
+    counters, and messages as arrows. Times are in microseconds. It shows one cluster, by default the main one."""
     cluster = cluster or main_cluster(events)
     lanes = lanes_of(events, cluster)
     tracks = {"cluster": 0} | {node: number for number, node in enumerate(lanes.nodes, start=1)}

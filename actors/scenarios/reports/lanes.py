@@ -48,8 +48,8 @@ _ENDS = {
 def clusters_of(events: Iterable[Event]) -> tuple[str, ...]:
     """The clusters in an event log, without those nested in one of them: 0 first, the others in order."""
     found = dict.fromkeys(event.cluster for event in events if event.cluster is not None)
-    outer = [one for one in found if not any(one.startswith(f"{other}.") for other in found)]
-    return tuple(sorted(outer, key=lambda one: (one != CLUSTER, _by_number(one))))
+    outer = [name for name in found if not any(name.startswith(f"{other}.") for other in found)]
+    return tuple(sorted(outer, key=lambda name: (name != CLUSTER, _by_number(name))))
 
 
 def main_cluster(events: Iterable[Event]) -> str:
@@ -58,7 +58,7 @@ def main_cluster(events: Iterable[Event]) -> str:
 
 
 def of_cluster(events: Iterable[Event], cluster: str) -> list[Event]:
-    """The events of a cluster and of those nested in it, and those without a cluster."""
+    """Select the events of a cluster and its nested clusters, and the events that belong to no cluster."""
     return [
         event
         for event in events

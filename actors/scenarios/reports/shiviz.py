@@ -18,8 +18,8 @@ EXPRESSION = r"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)"
 
 
 def shiviz_log(events: Sequence[Event], messages: Sequence[Sent] = (), *, cluster: str | None = None) -> str:
-    """The events of one cluster's nodes, by default that of `lanes_of`, and the messages between them, each with the
-    vector clock of its node."""
+    """Write the events and messages of a cluster's nodes, each with the vector clock of its node. By default, this is
+    the main cluster."""
     events = of_cluster(events, cluster or main_cluster(events))
     clocks: dict[str, dict[str, int]] = {}
     lines = [EXPRESSION, ""]

@@ -32,8 +32,8 @@ _OF_SERVICES = ("placed", "pending", "mode", "version", "update", "on", "usage")
 _EVALUATION_ERRORS = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError, NameError)
 
 
-class _CannotBeTold(Exception):
-    """At least not now, for example because there is no leader, and the condition compares its name with a number."""
+class _CannotEvaluate(Exception):
+    """A condition cannot be evaluated now, for example because it compares the leader while there is none."""
 
 
 def summary(view: View, fields: Collection[str] = ()) -> str:
@@ -43,8 +43,8 @@ def summary(view: View, fields: Collection[str] = ()) -> str:
     of_services = [field for field in _OF_SERVICES if field in fields]
     nodes = [f"{node.name} {node.role}{_show_fields(node, of_nodes if node.term else [])}" for node in view.nodes[:9]]
     services = [
-        f"{one.name} {one.running}/{one.replicas}{_ended(one)}{_show_fields(one, of_services)}"
-        for one in view.services[:9]
+        f"{service.name} {service.running}/{service.replicas}{_ended(service)}{_show_fields(service, of_services)}"
+        for service in view.services[:9]
     ]
     return f"now: {', '.join(nodes)}" + (f"; {', '.join(services)}" if services else "")
 
@@ -192,8 +192,10 @@ class ConditionVerbs(Stage):
 
     def _warn_if_empty(self, verb: str, check: _Check) -> None:
         """Point out a loop over nothing, of which everything is true."""
+        if not isinstance(check.test, Expression):
+            return
         had_services = self.environment.recorder.subjects.get((self.cluster, "service"))
-        for name in check.test.loops_over if isinstance(check.test, Expression) else ():
+        for name in check.test.loops_over:
             if not (name == "services" and had_services) and not getattr(self.view, name):
                 self.warn(f"{verb}: {check} passed, but the cluster has had no {name}, so {NOTHING_CHECKED}")
 
@@ -201,22 +203,22 @@ class ConditionVerbs(Stage):
         """From now on, the condition must not become true, for some time or until the result is undone."""
         check = self._prepare(wanted, expected)
         unclear: str | None = None
-        was_told = False
+        was_evaluated = False
 
         def why() -> str | None:
-            nonlocal unclear, was_told
+            nonlocal unclear, was_evaluated
             try:
                 holds = self._holds(check)
-            except _CannotBeTold as error:
+            except _CannotEvaluate as error:
                 unclear = str(error)
                 return None
-            was_told = True
+            was_evaluated = True
             return f"the condition became true; {self._describe_state(check)}" if holds else None
 
         def why_vacuous() -> str | None:
             self._warn_if_not_begun("never", check)
             self._warn_if_empty("never", check)
-            if was_told or unclear is None:
+            if was_evaluated or unclear is None:
                 return self._why_vacuous(check)
             return f"{unclear}, not even once, so {NOTHING_CHECKED}"
 
@@ -364,13 +366,13 @@ class ConditionVerbs(Stage):
     def _is_true(self, check: _Check) -> bool:
         try:
             return self._holds(check)
-        except _CannotBeTold:
+        except _CannotEvaluate:
             return False
 
     def _why_not(self, check: _Check) -> str | None:
         try:
             return self._why(check, check.summarize)
-        except _CannotBeTold as error:
+        except _CannotEvaluate as error:
             return str(error)
 
     def _holds(self, check: _Check) -> bool:
@@ -384,7 +386,7 @@ class ConditionVerbs(Stage):
         try:
             holds = check.test(view)
         except _EVALUATION_ERRORS as error:
-            raise _CannotBeTold(f"{check} cannot be evaluated: {error}") from None
+            raise _CannotEvaluate(f"{check} cannot be evaluated: {error}") from None
         if holds:
             return None
         return f"{check} is false; {summarize(view)}"
@@ -418,7 +420,8 @@ def _may_see_time(condition: Test) -> bool:
 def _is_starting(replicas: dict[str, int], view: View) -> bool:
     """Check whether all these replicas are placed, but some do not run yet."""
     services = [(view.service(name), count) for name, count in replicas.items()]
-    return all(one.placed == count for one, count in services) and any(one.running < count for one, count in services)
+    are_placed = all(service.placed == count for service, count in services)
+    return are_placed and any(service.running < count for service, count in services)
 
 
 def _unmet(expected: Expectation, view: View, summarize: Callable[[View], str]) -> str | None:
@@ -445,7 +448,9 @@ def _seen(condition: Test, view: View) -> tuple[str, ...]:
     them it would fail for another reason."""
     text = _shown(condition)
     is_about_all = re.search(r"\bservices\b", text) is not None
-    names = [one.name for one in view.services if is_about_all or re.search(rf"\b{re.escape(one.name)}\b", text)]
+    names = [
+        service.name for service in view.services if is_about_all or re.search(rf"\b{re.escape(service.name)}\b", text)
+    ]
     return (*names, "a leader") if any(node.term for node in view.nodes) else tuple(names)
 
 

@@ -140,8 +140,8 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
 
     def _break_paths(self, nodes: list[str], to: Target, fault: str, for_: str | float | None) -> Fault:
         others = self.other_than(nodes, to) if to == "one" or to == "follower" else self.nodes_of(to)
-        pairs = [(one, other) for one in nodes for other in others if one != other]
-        links = [link for one, other in pairs for link in (f"{one}->{other}", f"{other}->{one}")]
+        pairs = [(node, other) for node in nodes for other in others if node != other]
+        links = [link for node, other in pairs for link in (f"{node}->{other}", f"{other}->{node}")]
         if not links:
             raise StepFailed(f"break: a path joins two hosts, and {', '.join(nodes)} stands on both sides")
         return self.cut(links, for_=for_) if fault == "gone" else self.delay(SLOW_PATH, links=links, for_=for_)
@@ -267,8 +267,9 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
     def heal(self, target: Links = "all") -> None:
         """See LinkVerbs.heal."""
         super().heal(target)
-        for node in () if self.hosts is None else self.nodes_of(target):
-            self._host_of(node).isolations.clear()
+        if self.hosts is not None:
+            for node in self.nodes_of(target):
+                self._host_of(node).isolations.clear()
 
     def _set_links(self, pairs: list[Pair], up: int) -> None:
         if self.hosts is None:

@@ -140,7 +140,7 @@ class LinkVerbs(Stage):
     def _set_policies(self, pairs: list[Pair]) -> None:
         names = self._names_of_links()
         for pair in pairs:
-            # The links of a nested cluster already have the delay of those that carry them.
+            # A nested cluster's messages are already delayed by the parent's links, which carry them.
             policy: LinkPolicy = self.orchestrator_settings.link if self.cluster == CLUSTER else LinkPolicy()
             policy = self._was_like.get(pair, policy)
             for changed in self._layers.get(pair, {}).values():

@@ -239,7 +239,8 @@ class ServiceVerbs(Stage):
     ) -> dict[str, Any]:
         """Deploy a directory, files or a decoded document as `Client` does, or a `Project` as a dict, and return the
         stack as in REST. With `within`, wait until all replicas run, or raise StepFailed."""
-        profiles, env_files = [profiles] if isinstance(profiles, str) else list(profiles), list_paths(env_files)
+        profiles = [profiles] if isinstance(profiles, str) else list(profiles)
+        env_files = list_paths(env_files)
         if not isinstance(document, Mapping) or "path" in document:
             given = document if isinstance(document, Mapping) else {"path": list_paths(document)}
             values = format_variables(variables)
@@ -452,7 +453,7 @@ def _list_submitted(body: object) -> list[str]:
         case {"container": {"name": str(name)}}:
             return [name]
         case {"containers": [*containers]}:
-            return [name for one in containers for name in _list_submitted({"container": one})]
+            return [name for container in containers for name in _list_submitted({"container": container})]
     return []
 
 
