@@ -193,11 +193,12 @@ class _SeedCampaigns:
         self._campaigns[item.nodeid] = name
         self._collected[name] += 1
 
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, Any]:
-        report = yield
+    # Not `wrapper=True`, which would break every run of a pytest with pluggy 1.0, such as Debian 12's.
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, None]:
+        report = (yield).get_result()
         if report.when != "teardown":
-            return report
+            return
         results = self._config.stash[_SOMETIMES]
         if campaign := self._campaigns.get(item.nodeid):
             seeds = max(self._collected[campaign], self._config.getoption("--scenario-seeds"))
@@ -205,16 +206,15 @@ class _SeedCampaigns:
         elif results:
             report.raftyard_seed = item.nodeid, 1, dict(results)
         results.clear()
-        return report
 
-    @pytest.hookimpl(wrapper=True)
+    @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_logreport(self, report: Any) -> Generator[None, None, None]:
         """Count a seed before other plugins see its report, which may become a failure."""
         if report.failed:
             self._failed_tests.add(report.nodeid)
         if hasattr(report, "raftyard_seed") and not hasattr(self._config, "workerinput"):
             self._count_seed(report, *report.raftyard_seed)
-        return (yield)
+        yield
 
     def _count_seed(self, report: Any, campaign: str, seeds: int, results: dict[str, bool]) -> None:
         self._done[campaign] += 1
