@@ -79,3 +79,33 @@ def test_a_second_server_that_finds_the_port_in_use_takes_nothing_from_the_clien
     second.launch()
     assert second.wait() == 2
     assert listed(running, running.settings["XDG_STATE_HOME"]) == ""
+
+
+@pytest.mark.release("long-tests")
+def test_the_replica_of_a_removed_cluster_ends_although_the_program_is_killed_meanwhile(
+    running: Program, tmp_path: Path
+) -> None:
+    ready, asked, replicas = tmp_path / "ready", tmp_path / "asked", running.data / ".runtimes/replicas"
+    # It survives the first signal. Without a second one, it ends after two minutes.
+    script = f"trap '[ -e {asked} ] && exit; touch {asked}' TERM; touch {ready}; "
+    script += "for i in $(seq 600); do sleep 0.2; done"
+    worker = {"command": ["sh", "-c", script], "stop_grace_period_s": 100}
+    assert running.call("PUT", "/clusters/staging", {"nodes": 1})[1]["removed_services"] == []
+    running.wait_for(lambda: running.call("PUT", "/clusters/staging/services/worker", worker)[0] == 201)
+    running.wait_for(ready.exists)
+
+    running.call("DELETE", "/clusters/staging", timeout_s=0.5)
+    running.wait_for(asked.exists)
+    running.kill()
+    assert (running.data / "staging").exists() and [*replicas.glob("staging*")]
+    running.start()
+    running.wait_for(lambda: not (running.data / "staging").exists())
+    assert not [*replicas.glob("staging*")]
+
+    assert running.call("POST", "/clusters", {"id": "staging", "nodes": 1})[0] == 201
+    ready.unlink()
+    running.wait_for(lambda: running.call("PUT", "/clusters/staging/services/worker", worker)[0] == 201)
+    running.wait_for(ready.exists)
+    assert running.call("PUT", "/clusters/staging", {"nodes": 1})[1]["removed_services"] == ["worker"]
+    assert not [*replicas.glob("staging*")]
+    assert running.call("DELETE", "/leftovers") == (200, {"removed": []})
