@@ -20,6 +20,8 @@ from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
+from ...causes.kinds import NotStarted
+from ...causes.stored import decode
 from ..services.outcomes import CRASHES
 from ..services.running_jobs import list_leaving_jobs, select_runs
 from ..services.starts.first_starts import is_database_starting
@@ -302,22 +304,31 @@ def _describe_failure(successor: Service, departure: Departure) -> str:
     if not (successor.exits and _list_failures(successor, departure.since_ms)):
         return ""
     last = successor.exits[-1]
-    if not last.code:
+    if not last.code or decode(last.reason, NotStarted):
         return last.reason.strip() or "it has exited"
     return "\n".join([f"exit code {last.code}", *last.reason.strip().split("\n")[1:]])
 
 
 def _find_opener(tables: ClusterTables, departure: Departure) -> str:
-    """Return a successor that has had a container or process with the data."""
+    """Return a successor whose program has run with the data."""
     for obstacle in departure.obstacles:
         successor = tables.services.find(obstacle.successor)
         if obstacle.resource != "data" or successor is None:
             continue
-        ended = exit_history.newest(successor.history, exit_history.EXITS_KEPT)
-        versions = [past.version for past in ended if past.state != TaskState.REJECTED]
+        versions = _list_versions_that_ran(successor)
         versions += tables.tasks.of_service(successor.number).at_least(TaskState.STARTING).version_numbers()
         for version in dict.fromkeys(versions):
             volumes = written_volumes(successor.template_at(version), successor.stack)
             if any(volume == obstacle.name or overlap(volume, obstacle.name) for volume in volumes):
                 return successor.name
     return ""
+
+
+def _list_versions_that_ran(service: Service) -> list[int]:
+    """List the versions of the replicas that have ended, unless the engine could not start their program."""
+    ended = exit_history.newest(service.history, exit_history.EXITS_KEPT)
+    # Only the last exit of a slot has its reason. An earlier replica that did run was noted as the opener at the time.
+    unstarted = [exit.task for exit in service.exits if decode(exit.reason, NotStarted)]
+    excused = [(past.slot, past.version) for past in ended if past.task in unstarted]
+    started = [past for past in ended if past.state != TaskState.REJECTED]
+    return [past.version for past in started if (past.slot, past.version) not in excused]
