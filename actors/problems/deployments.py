@@ -8,7 +8,7 @@ from collections.abc import Container, Iterable, Sequence
 from ..causes.kinds import NotAllowed
 from ..causes.stored import decode
 from ..responses import ProblemView
-from ..state.specs.database_backups import holds_database
+from ..state.specs.databases.backups import holds_database
 from ..state.specs.domains import url_of
 from ..state.specs.service import ServiceSpec, wanted_runtime
 from ..state.specs.volumes import staying_mounts

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 
 from ..responses import Danger
-from ..state.specs.database_files import depends_on_image_command, find_database_files
+from ..state.specs.databases.files import depends_on_image_command, find_database_files
 from ..state.specs.directories import is_directory
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import name_of, written_mounts

@@ -35,7 +35,7 @@ from ..responses import ProblemView
 from ..state.machine import ClusterState
 from ..state.queries.waiting_reasons import Obstacle, obstacle
 from ..state.services.starts.evidence import has_failed_first_start
-from ..state.specs.database_files import is_lasting_database
+from ..state.specs.databases.files import is_lasting_database
 from ..state.specs.directories import is_directory
 from ..state.tables import restarts
 from ..state.tables.exit_history import KEPT, Exit

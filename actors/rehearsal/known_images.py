@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from itertools import pairwise
 
-from ..state.specs.database_images import DECLARED_VOLUMES, REDIS, find_database, name_image
+from ..state.specs.databases.images import DECLARED_VOLUMES, REDIS, find_database, name_image
 
 _POSTGRES = frozenset({"postgres", "postgis", "pgvector"})
 """The images for which standbys are advised."""

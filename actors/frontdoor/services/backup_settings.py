@@ -16,7 +16,7 @@ from ...parsing.compose.document import StackSpec
 from ...parsing.errors import InvalidCall
 from ...state.specs.backups import VolumeBackup
 from ...state.specs.credentials import HIDDEN, hidden_text
-from ...state.specs.database_backups import holds_database
+from ...state.specs.databases.backups import holds_database
 from ...state.specs.service import ServiceSpec
 
 Specs = Mapping[str, ServiceSpec]

@@ -34,7 +34,7 @@ from ...responses import Danger, StackDetail, StackDocument, StackList, StackWar
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.rules import Rules
 from ...state.specs.credentials import hidden_values
-from ...state.specs.database_files import is_lasting_database
+from ...state.specs.databases.files import is_lasting_database
 from ...state.specs.service import ServiceSpec, tidied
 from ...state.values import commands
 from ...state.values.departures import Leaver

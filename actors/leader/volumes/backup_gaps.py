@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from ...problems.kinds import problem
 from ...responses import ProblemView
 from ...state.machine import ClusterState
-from ...state.specs.database_backups import find_data_mount
-from ...state.specs.database_images import REDIS, find_database
+from ...state.specs.databases.backups import find_data_mount
+from ...state.specs.databases.images import REDIS, find_database
 from ...state.specs.directories import normalized
 from ...state.tables.volume_backups import BackupRecord
 from ...state.values.volume_backups import EMPTY, AnonymousPath

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator, Sequence
 
 from ...responses import Danger
-from ...state.specs.database_files import find_database_files, is_database_server
-from ...state.specs.database_images import name_image
+from ...state.specs.databases.files import find_database_files, is_database_server
+from ...state.specs.databases.images import name_image
 from ...state.specs.service import ServiceSpec
 from ...state.specs.volumes import Owner, anonymous, has_anonymous_volumes, name_of, written_mounts
 from ...state.values.releases import Version

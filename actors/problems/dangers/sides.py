@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ...responses import Danger
 from ...state.machine import ClusterState
-from ...state.specs.database_images import name_image
+from ...state.specs.databases.images import name_image
 from ...state.specs.service import ServiceSpec, is_temporary
 from ...state.specs.volumes import Owner, name_of, of_slot, written_mounts
 from ...state.tables.services import Service

@@ -9,7 +9,7 @@ from ...causes.kinds import SecondWriter
 from ...messages import Message
 from ...runtimes.interface import DataMount, DesiredReplica, EngineRefused, ReplicaKey, RuntimeVolumes, VolumeWriter
 from ...runtimes.volume_writers import data_mounts
-from ...state.specs.database_files import find_database_files
+from ...state.specs.databases.files import find_database_files
 from ...system import Context
 from ...units import ns_from_s
 from ..engine_messages import CallResult

@@ -33,7 +33,7 @@ from ...runtimes.interface import (
     VolumeWriter,
 )
 from ...runtimes.volume_writers import as_writer, data_mounts, select_writers
-from ...state.specs.database_files import DatabaseFiles, depends_on_image_command, find_database_files
+from ...state.specs.databases.files import DatabaseFiles, depends_on_image_command, find_database_files
 from ...state.specs.service import ServiceSpec, is_temporary
 from ...state.specs.volumes import SLOT, allows_outsiders, written_mounts
 from ...state.values.volume_sharing import AllowedWriters

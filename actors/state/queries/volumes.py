@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from ..copies.survey import Survey, survey_pool
 from ..services.removals import KEPT_MS
 from ..specs.backups import RedisServer
-from ..specs.database_backups import find_redis_to_save
+from ..specs.databases.backups import find_redis_to_save
 from ..specs.service import wanted_runtime
 from ..specs.volumes import SLOT, is_among, is_anonymous, of_slot, slot_with
 from ..tables.cluster_tables import ClusterTables

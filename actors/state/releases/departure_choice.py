@@ -27,7 +27,7 @@ from ..services.running_jobs import list_leaving_jobs, select_runs
 from ..services.starts.first_starts import is_database_starting
 from ..services.updates import monitored_ms
 from ..services.volume_sharing import written_volumes
-from ..specs.database_images import find_database
+from ..specs.databases.images import find_database
 from ..specs.directories import overlap
 from ..specs.kept_settings import keep_stack_settings
 from ..specs.service import ServiceSpec, has_docker_networks, is_temporary

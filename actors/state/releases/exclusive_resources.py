@@ -9,7 +9,7 @@ from itertools import product
 from typing import Literal, NamedTuple
 
 from ..specs.containers import Network, name_in_stack
-from ..specs.database_files import find_database_files
+from ..specs.databases.files import find_database_files
 from ..specs.directories import overlap
 from ..specs.service import ServiceSpec
 from ..specs.shared_addresses import are_same_port

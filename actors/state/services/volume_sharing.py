@@ -12,7 +12,7 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
-from ..specs.database_files import find_database_files
+from ..specs.databases.files import find_database_files
 from ..specs.directories import is_directory
 from ..specs.service import ServiceSpec
 from ..specs.volumes import SLOT, allows_outsiders, name_of, written_mounts

@@ -11,7 +11,7 @@ from typing import Literal
 import msgspec
 
 from .containers import Mount
-from .database_files import DatabaseFiles, find_database_files
+from .databases.files import DatabaseFiles, find_database_files
 from .placeholders import SLOT
 from .service import ServiceSpec
 from .volumes import Owner, has_anonymous_volumes, has_no_name, staying_mounts, written_mounts

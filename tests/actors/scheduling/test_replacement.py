@@ -14,8 +14,8 @@ from raftyard.actors.scheduling.preview.plan_requests import StackPlanRequest
 from raftyard.actors.scheduling.replacement import decide_replacement
 from raftyard.actors.state.forks import fork
 from raftyard.actors.state.machine import ClusterState
-from raftyard.actors.state.specs import database_images
-from raftyard.actors.state.specs.database_images import Database
+from raftyard.actors.state.specs.databases import images as database_images
+from raftyard.actors.state.specs.databases.images import Database
 from raftyard.actors.state.specs.older_updates.update_defaults import derive_replacement
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.number_runs import report_updates

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...specs.database_files import is_database_server
+from ...specs.databases.files import is_database_server
 from ...tables.cluster_tables import ClusterTables
 from ...tables.services import Service
 from .evidence import is_real

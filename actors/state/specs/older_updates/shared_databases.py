@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ..database_files import find_database_files
+from ..databases.files import find_database_files
 from ..replacements import Replacement
 from ..service import ServiceSpec
 

@@ -12,7 +12,7 @@ from raftyard.actors.errors import InvalidRequest, NotPermitted
 from raftyard.actors.messages import Author
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeService, DescribeStackDocument
-from raftyard.actors.state.specs.database_backups import find_redis_to_save, holds_database
+from raftyard.actors.state.specs.databases.backups import find_redis_to_save, holds_database
 
 CI = Author(name="ci", stacks=("shop",))
 KEYS = {"password": "secret", "environment": {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key"}}

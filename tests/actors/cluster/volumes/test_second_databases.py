@@ -21,9 +21,9 @@ from raftyard.actors.requests import (
     UpdateNodeRequest,
 )
 from raftyard.actors.runtimes.simulated.volumes import SimulatedVolume
-from raftyard.actors.state.specs.database_commands import runs_server, split_command
-from raftyard.actors.state.specs.database_files import find_database_files
-from raftyard.actors.state.specs.database_images import POSTGRES
+from raftyard.actors.state.specs.databases.commands import runs_server, split_command
+from raftyard.actors.state.specs.databases.files import find_database_files
+from raftyard.actors.state.specs.databases.images import POSTGRES
 
 PGDATA = "/var/lib/postgresql/data"
 DB = {"image": "postgres:15", "restart": "unless-stopped", "volumes": [f"data:{PGDATA}"]}

@@ -11,8 +11,11 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from .containers import Mount
-from .database_commands import (
+from ..containers import Mount
+from ..directories import contains, normalized
+from ..service import ServiceSpec
+from ..volumes import is_on_one_engine, name_of, written_mounts
+from .commands import (
     has_only_options,
     list_stated_directories,
     names_server,
@@ -20,10 +23,7 @@ from .database_commands import (
     split_command,
     without_entrypoint,
 )
-from .database_images import MYSQL, POSTGRES, REDIS, Database, find_database
-from .directories import contains, normalized
-from .service import ServiceSpec
-from .volumes import is_on_one_engine, name_of, written_mounts
+from .images import MYSQL, POSTGRES, REDIS, Database, find_database
 
 _OF_TASK = "{{.Task."
 """With such a placeholder in a name or path, each replica has its own."""

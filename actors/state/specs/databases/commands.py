@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 
-from .database_images import POSTGRES, REDIS, Database
+from .images import POSTGRES, REDIS, Database
 
 _SEPARATORS = frozenset(";&|\n")
 _BEFORE_PROGRAM = re.compile(r"exec|then|else|nohup|--|-[elux]*c[elux]*|.*\.sh")

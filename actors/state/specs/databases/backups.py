@@ -8,13 +8,13 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from .backups import RedisServer
-from .containers import Mount
-from .database_files import find_database_files
-from .database_images import REDIS, find_database
-from .directories import contains, normalized
-from .service import ServiceSpec
-from .volumes import is_among, name_of
+from ..backups import RedisServer
+from ..containers import Mount
+from ..directories import contains, normalized
+from ..service import ServiceSpec
+from ..volumes import is_among, name_of
+from .files import find_database_files
+from .images import REDIS, find_database
 
 REDIS_PORT = "6379"
 

@@ -1,0 +1,1 @@
+"""Recognises database servers: their images, commands and files, and what their backups need."""
