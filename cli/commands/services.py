@@ -30,8 +30,8 @@ from ..output.service_settings import settings_of
 from ..output.standbys import describe_upgrade, standbys_of
 from ..output.tables import SERVICES, TASKS
 from ..stacks.commands.logs import logs
-from ..stacks.commands.rollback import RollbackOptions, roll_back_services
 from ..stacks.dangers import confirm_removal, confirm_service_change, echo_dangers
+from ..stacks.rollbacks import RollbackOptions, roll_back_services
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
 

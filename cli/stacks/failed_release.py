@@ -12,8 +12,8 @@ from raftyard.actors.errors import RaftyardError
 from raftyard.api.client import Client
 
 from ..errors import Failed, failed_by
-from .commands.rollback import RollbackOptions, roll_back_whole_stack
 from .deployment_request import Deployment
+from .rollbacks import RollbackOptions, roll_back_whole_stack
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail

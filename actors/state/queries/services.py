@@ -25,11 +25,11 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, Past
 from ..tables.kept_settings import complete_spec
 from ..tables.known_stacks import recall_stack
+from ..tables.notices import notice_of
 from ..tables.services import Service, ServiceTable, version_of_stack
 from ..tables.tasks import NO_TASKS
 from ..tables.version_that_ran import as_placed
 from ..tasks import assignments
-from ..tasks.notices import notice_of
 from ..values.commands import Listener
 from ..values.needs import Needs, needs_of
 from ..values.number_runs import Ints

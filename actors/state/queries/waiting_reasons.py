@@ -23,10 +23,10 @@ from ..specs.circles import CIRCLE_HINT, in_words
 from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.node_filters import NodeFilters
+from ..tables.notices import notice_of
 from ..tables.services import Service
 from ..tables.tasks import Tasks
 from ..tables.version_that_ran import as_placed
-from ..tasks.notices import notice_of
 from ..values.records import Pending, ServiceRecord
 from ..values.task_states import TaskState
 from ..volumes.problems import cannot_leave, cannot_start, data_problem

@@ -36,8 +36,8 @@ from ..specs.shared_addresses import share_addresses
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.known_stacks import recall_stack
+from ..tables.notices import notice_of
 from ..tables.services import Service
-from ..tasks.notices import notice_of
 from ..values.departures import Departure, Leaver, Obstacle
 from ..values.task_states import TaskState
 from .departures import list_heirs

@@ -88,7 +88,7 @@ class ClusterTables:
         """By stack, until there are `releases` (`state/older_rollbacks/`)."""
         self.releases = ReleaseTable()
         self.notices: dict[int, tuple[StoredNotice, ...]] = {}
-        """About replicas on each node, by its number (`state/tasks/notices.py`)."""
+        """About replicas on each node, by its number (`state/tables/notices.py`)."""
         self.backups: dict[str, BackupRecord] = {}
         """By volume."""
         self.backup_key: SshKey | None = None

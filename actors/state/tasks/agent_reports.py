@@ -15,12 +15,12 @@ from ..services.starts import evidence
 from ..simulation import stay_simulated as simulation
 from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, MemoryKill, with_exits, with_kill
+from ..tables.notices import take_notices
 from ..tables.services import Service
 from ..tables.volume_places import engine_is_known, image_is_known
 from ..values.changes import Change
 from ..values.commands import Ended, Observe, Pin
 from ..values.records import Outcome
-from .notices import take_notices
 
 MOST_REASON = 1_000
 """The number of characters to keep, from the end, where errors usually are."""

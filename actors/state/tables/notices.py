@@ -10,8 +10,8 @@ from ..values.commands import Notice
 from ..values.records import StoredNotice
 
 if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
-    from ..tables.services import Service
+    from .cluster_tables import ClusterTables
+    from .services import Service
 
 
 def take_notices(tables: ClusterTables, node: int, told: tuple[Notice, ...]) -> bool:
