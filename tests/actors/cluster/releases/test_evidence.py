@@ -188,10 +188,11 @@ def test_a_release_names_the_cron_job_that_has_not_run_and_is_judged_by_its_runs
     assert [(one["outcome"], one.get("untested")) for one in releases(shop)] == [(outcome, None)]
 
 
-def test_a_rollback_that_leaves_a_service_broken_is_listed_as_failed(shop):
+@pytest.mark.parametrize(("has_worked", "result"), [(False, ("failed", "failed")), (True, ("succeeded", "worked"))])
+def test_a_rollback_is_listed_as_failed_if_it_cannot_repair_a_broken_service(shop, has_worked, result):
     store = {"image": "store:1", "restart": "always", "deploy": {"update_config": {"failure_action": "pause"}}}
     broken = store | {"image": "store:2", "x-raftyard": {"simulate": {"fails_to_start": True}}}
-    shop.follow(shop.deploy({"web": site(), "store": store}))
-    for release in (1, 2, 3):
+    shop.follow(shop.deploy({"web": site(), "store": store if has_worked else broken}))
+    for release in (2, 3):
         shop.follow(shop.deploy({"web": site(release), "store": broken}))
-    assert shop.roll_back()["state"] == outcomes(shop)[-1] == "failed"
+    assert (shop.roll_back()["state"], outcomes(shop)[-1]) == result
