@@ -92,20 +92,21 @@ def _list_engine_hosts(state: ClusterState) -> list[str]:
 def _describe_plan(state: ClusterState, request: RollbackRequest, rollback: Rollback) -> responses.StackRollback:
     command, changes = rollback.command, rollback.changes
     current = state.service(request.service) if request.service else state.stack(request.stack)
+    repeated = _list_repeated_jobs(state, rollback)
     plan: responses.StackRollback = {
         "version": 0 if current is None else current.version,
         "release": command.release,
         "continues": command.continues,
         "restored": [name for name, fields in changes.items() if fields == ADDED],
-        "changed": [name for name, fields in changes.items() if fields not in (ADDED, REMOVED)],
+        "changed": [name for name, fields in changes.items() if fields not in (ADDED, REMOVED)] + repeated,
         "removed": [name for name, fields in changes.items() if fields == REMOVED],
         "kept": [*rollback.kept],
         "expired": [*rollback.expired],
-        "changes": describe_rollback(rollback),
+        "changes": describe_rollback(rollback) | dict.fromkeys(repeated, "runs again, because its data was restored"),
         "returns_to": {
             definition.name: {"version": definition.version, "image": definition.spec.image}
             for definition in command.services
-            if definition.name in changes
+            if definition.name in changes or definition.name in repeated
         },
     }
     if remarks := [*list_remarks(rollback)]:
@@ -118,6 +119,16 @@ def _describe_plan(state: ClusterState, request: RollbackRequest, rollback: Roll
     if risks or is_numbered:
         plan["risks"] = risks
     return plan
+
+
+def _list_repeated_jobs(state: ClusterState, rollback: Rollback) -> list[str]:
+    """List the unchanged jobs that a rollback runs, as any deployment would after a restore of their data."""
+    command = rollback.command
+    if not (command.is_whole_stack or command.has_steps):
+        return []
+    unchanged = [definition.name for definition in command.services if definition.name not in rollback.changes]
+    services = map(state.service_table().find, unchanged)
+    return [service.name for service in services if service is not None and service.rerun == "due"]
 
 
 def _list_stack_releases(source: Source, question: Question) -> responses.ReleaseList | None:

@@ -25,7 +25,7 @@ class Past:
         self._services = self._timeline.services if self._timeline else {}
 
     def list_names(self) -> list[str]:
-        """List the services that have versions, including those that were removed."""
+        """List the services that have versions, including removed ones."""
         recorded = [name for name, versions in self._history.versions.items() if versions]
         return [*dict.fromkeys([*recorded, *self._services])]
 

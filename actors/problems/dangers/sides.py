@@ -92,7 +92,14 @@ class Sides:
 
     @cached_property
     def _new_by_program(self) -> dict[str, str]:
-        return {_identify_program(spec): name for name, spec in self.after.items() if name not in self.before}
+        return {_identify_program(spec): name for name, spec in self.after.items() if self._is_arriving(name)}
+
+    def _is_arriving(self, name: str) -> bool:
+        """Check whether a service is new, or returns after it has made way for its successor."""
+        service = self.state.service_table().find(name)
+        if service is None:
+            return True
+        return name in self.proposal.specs and service.departure is not None and service.departure.phase == "stopped"
 
     @cached_property
     def mounted_after(self) -> set[str]:

@@ -1,4 +1,4 @@
-"""Dangers that only show in what a stack has had before, which the operator's campaign has found."""
+"""Dangers and effects that only follow from what a stack has had before, which the operator's campaign has found."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ def site(name="web", **guards):
 
 
 def write(services):
-    return {"services": services, "volumes": {"data": None, "other": None}}
+    backup = {"to": "sftp:nas:/srv", "password": "secret"} if "migrate" in services else None
+    return {"services": services, "volumes": {"data": backup and {"x-raftyard": {"backup": backup}}, "other": None}}
 
 
 def deploy(sim, services):
@@ -64,15 +65,36 @@ def test_a_password_that_only_the_health_check_still_has_is_removed(sim):
     assert plan(sim, db(**check)) == "credential-removed"
 
 
-def test_a_leaving_database_does_not_return_unasked_to_files_that_its_successor_has_opened(sim):
+def test_a_leaving_database_that_returns_is_compared_with_its_successor(sim):
+    hangs = {"healthcheck": {"test": "true"}, "x-raftyard": {"simulate": {"start_s": 600}}}
     deploy(sim, db())
     sim.wait(6)
-    deploy(
-        sim,
-        db("postgres:16", name="pg", healthcheck={"test": "true"}, **{"x-raftyard": {"simulate": {"start_s": 600}}}),
-    )
+    deploy(sim, db("postgres:16", name="pg", **hangs, **PASSWORD))
     sim.wait(2)
 
-    assert "older-database" in plan(sim, db())
+    assert plan(sim, db()) == "service-removed credential-removed older-database"
     rollback = sim.ask(r.DescribeStackRollback(stack="shop"), "plan")
-    assert [danger["kind"] for danger in rollback["dangers"] if "needs_confirm" in danger] == ["older-database"]
+    risks = [danger["kind"] for danger in rollback["dangers"] if "needs_confirm" in danger]
+    assert risks == ["credential-removed", "older-database"]
+
+
+def test_the_plan_of_a_rollback_names_the_migration_that_a_restore_has_undone(sim):
+    waits = {"depends_on": {"migrate": {"condition": "service_completed_successfully"}}}
+    services = db() | {"migrate": {"image": "migrate", "depends_on": ["db"], "x-raftyard": {"simulate": {"run_s": 1}}}}
+    deploy(sim, services | {"web": {"image": "web:1", **waits}})
+    sim.wait(1)
+    sim.ask(r.BackUpVolume(volume="shop_data"), "back up")
+    sim.wait(6)
+    deploy(sim, services | {"web": {"image": "web:2", **waits}})
+    sim.wait(8)
+    oldest = sim.ask(r.DescribeVolumeBackups(volume="shop_data"), "list")["results"][-1]
+    sim.ask(r.RestoreVolume(volume="shop_data", snapshot=oldest["id"]), "restore")
+    sim.wait(3)
+
+    rollback = sim.ask(r.DescribeStackRollback(stack="shop"), "plan")
+
+    assert rollback["changes"] == {
+        "shop_web": "image web:1",
+        "shop_migrate": "runs again, because its data was restored",
+    }
+    assert rollback["changed"] == ["shop_web", "shop_migrate"]
