@@ -10,6 +10,7 @@ from compose_mutants import KEPT_CONTAINERS
 from copy_mutants import COPIES
 from noticing import Check, Mutant, Simulation, name_of, notice
 from notification_mutants import NOTIFICATIONS
+from operator_mutants import CHECKERS, REVERTED_FIXES
 from other_mutants import CODE_VERSIONS, STORAGE
 from outage_mutants import OUTAGES
 from planting import NoLongerApplies, find, planted
@@ -23,10 +24,12 @@ pytestmark = pytest.mark.release("mutants")
 
 ALL: dict[str, Mutant] = {**MUTANTS, **STORAGE, **CODE_VERSIONS, **VOLUMES, **NOTIFICATIONS, **OUTAGES}
 ALL |= CARELESS
+ALL |= CHECKERS
 ALL |= CLIENTS
 ALL |= COPIES
 ALL |= KEPT_CONTAINERS
 ALL |= RELEASES
+ALL |= REVERTED_FIXES
 ALL |= STATUS
 ALL |= STANDBYS
 CASES = [(name, check) for name, (_, _, _, *checks) in ALL.items() for check in checks]

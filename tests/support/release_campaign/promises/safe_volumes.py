@@ -1,0 +1,102 @@
+"""No volume gets a second writer, an older program, or an empty start without consent."""
+
+from __future__ import annotations
+
+from raftyard.actors.runtimes.simulated.volumes import VolumeUse
+
+from ..changes import OperatorChange
+from ..shop_file import role_of
+from ..world import ShopWorld
+from .promise import OpenPlans, PromiseChecker
+
+OLDER_PROGRAM = ("older-database",)
+OTHER_DATA = ("starts-empty", "other-data", "data-left")
+
+
+class VolumesAreSafe(PromiseChecker):
+    """Judges each start of a container by who has written the data that it finds."""
+
+    name = "volumes are safe"
+
+    def __init__(self, world: ShopWorld) -> None:
+        super().__init__(world)
+        self._plans = OpenPlans()
+        self._uses: list[VolumeUse] = []
+        self._first_use = 0
+        """The position of the present cluster's first use."""
+        self._restores: list[OperatorChange] = []
+
+    def note_change(self, change: OperatorChange) -> None:
+        self._plans.changes.append(change)
+        if change.verb == "restore":
+            self._restores.append(change)
+        if change.ends_cluster:
+            self._first_use = len(self._uses)
+
+    def note_rest(self) -> None:
+        self._plans.close()
+
+    def watch(self) -> None:
+        while self.world.commands:
+            self._check_command(*self.world.commands.pop())
+        if sum(len(host.engine.volumes.uses) for host in self.world.hosts) == len(self._uses):
+            return
+        for use in self.world.list_uses():
+            if use not in self._uses and role_of(use.wanted.service):
+                self._check_writers(use)
+                self._check_program(use)
+                self._check_data(use)
+            if use not in self._uses:
+                self._uses.append(use)
+
+    def _has_consent(self, use: VolumeUse, kinds: tuple[str, ...]) -> bool:
+        return any(change.has_consent(role_of(use.wanted.service), kinds) for change in self._plans.changes)
+
+    def _is_restored_since(self, use: VolumeUse) -> bool:
+        """Whoever restores a backup chooses the data that the next start finds."""
+        return any(restore.began_s >= use.started_ns / 1e9 for restore in self._restores)
+
+    def _list_earlier(self, use: VolumeUse) -> list[VolumeUse]:
+        role = role_of(use.wanted.service)
+        return [other for other in self._uses[self._first_use :] if role_of(other.wanted.service) == role]
+
+    def _check_writers(self, use: VolumeUse) -> None:
+        for other in self._uses:
+            if role_of(other.wanted.service) and other.name == use.name and other.until_ns > use.started_ns:
+                self.require(False, f"{_describe(use)} writes to {use.name} beside {_describe(other)}")
+
+    def _check_command(self, key: object, command: tuple[str, ...]) -> None:
+        """The container of `run` only writes to its volumes if it starts the database's own program."""
+        if command:
+            return
+        uses = self.world.list_uses()
+        volumes = [use.name for use in uses if use.wanted.key == key]
+        running = [container.key for container in self.world.list_running() if container.role == "db"]
+        for use in uses:
+            if use.name in volumes and use.wanted.key in running:
+                self.require(False, f"`run` has started a server on {use.name} beside {_describe(use)}")
+
+    def _check_program(self, use: VolumeUse) -> None:
+        writers = [other for other in self._list_earlier(use) if other.wanted.key in use.volume.written_ns]
+        if not writers or role_of(use.wanted.service) != "db":
+            return
+        last, builds = writers[-1], self.world.builds
+        if builds[use.wanted.spec.image].tag < builds[last.wanted.spec.image].tag:
+            has_consent = self._has_consent(use, OLDER_PROGRAM) or self._is_restored_since(self._list_earlier(use)[-1])
+            self.require(has_consent, f"{_describe(use)} runs on {use.name}, which {_describe(last)} has opened")
+
+    def _check_data(self, use: VolumeUse) -> None:
+        earlier = self._list_earlier(use)
+        if not earlier:
+            return
+        # A renamed service with a volume of its own may have run beside its predecessor.
+        last = earlier[-1]
+        current = [other for other in earlier if other is last or other.until_ns > last.started_ns]
+        if any(other.wanted.key in use.volume.written_ns for other in current) or self._is_restored_since(last):
+            return
+        reason = f"{_describe(use)} starts on {use.name}, without what {_describe(last)} has written to {last.name}"
+        self.require(self._has_consent(use, OTHER_DATA), reason)
+
+
+def _describe(use: VolumeUse) -> str:
+    return f"{use.wanted.service} ({use.wanted.spec.image})"
