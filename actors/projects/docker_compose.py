@@ -64,11 +64,13 @@ def find_compose() -> DockerCompose | None:
 
 def find_newer_compose(command: tuple[str, ...]) -> DockerCompose | None:
     """Return the newest Docker Compose, if it is newer than `command`. It is for files that `command` cannot read."""
+    if command not in SYSTEM_COMMANDS:
+        return None  # It is our own.
     versions = {
         other: _parse_printed(ask_compose_version(other)) for other in chain(SYSTEM_COMMANDS, _packaged_commands())
     }
     newest = max(versions, key=versions.__getitem__)
-    if command not in versions or versions[newest] <= versions[command]:
+    if versions[newest] <= versions[command]:
         return None
     return DockerCompose(newest, versions[newest])
 
