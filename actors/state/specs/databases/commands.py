@@ -13,6 +13,11 @@ _SEPARATORS = frozenset(";&|\n")
 _BEFORE_PROGRAM = re.compile(r"exec|then|else|nohup|--|-[elux]*c[elux]*|.*\.sh")
 """The words of a command after which a program is named."""
 _USER_SWITCHES = ("gosu", "su-exec")
+_LAUNCHERS = frozenset("env timeout time nice ionice numactl setsid stdbuf sudo tini dumb-init".split())
+"""They run the program that follows their options."""
+_OPTION_WITH_WORD = re.compile(r"-[a-zA-Z]*[ug]|--user|--group|--interleave")
+"""The value of such an option of a launcher can look like the program: `sudo -u postgres psql`."""
+_VARIABLE = re.compile(r"[A-Z_][A-Z0-9_]*")
 _CLIENT = re.compile(r"psql|pg_(?!ctl)\w+|\w+db|pgbench")
 """Their arguments can look like a program: `pg_dump -c postgres` dumps the database with that name."""
 _WITHOUT_SERVING = frozenset("--version -V --help -? --describe-config --initialize --initialize-insecure".split())
@@ -64,10 +69,27 @@ def _split_script(words: Sequence[str]) -> list[list[str]]:
 
 def _list_programs(command: Sequence[str]) -> Iterator[str]:
     """Yield the program of a single command, and the programs that it passes control to."""
-    for place, word in enumerate(command):
+    for place in range(len(command)):
         follows_user = place >= 2 and posixpath.basename(command[place - 2]) in _USER_SWITCHES
         if place == 0 or follows_user or _BEFORE_PROGRAM.fullmatch(command[place - 1]):
-            yield posixpath.basename(word)
+            yield _find_launched_program(command[place:])
+
+
+def _find_launched_program(command: Sequence[str]) -> str:
+    """Skip variables and launchers, as in `TZ=UTC timeout 60 postgres`. Empty if no program follows them."""
+    is_value = False
+    has_launcher = False
+    for word in command:
+        program = posixpath.basename(word)
+        if is_value and not _is_client(word):  # An empty value leaves no word.
+            is_value = False
+        elif _VARIABLE.fullmatch(word) or (has_launcher and _OPTION_WITH_WORD.fullmatch(word)):
+            is_value = True
+        elif program in _LAUNCHERS:
+            has_launcher = True
+        elif not (has_launcher and word[0] in "-0123456789"):
+            return program
+    return ""
 
 
 def _is_client(program: str) -> bool:
