@@ -51,15 +51,16 @@ def echo_rollback_warnings(plan: Mapping[str, Any]) -> None:
         echo_wrapped(f"warning: {printable(sentence)}", err=True)
 
 
-def confirm_rollbacks(plans: Sequence[Mapping[str, Any]], *, is_agreed: bool) -> None:
-    """Ask a terminal about any warning in these plans. A script only stops at their `risks`. Raises Failed."""
+def confirm_rollbacks(plans: Sequence[Mapping[str, Any]], *, is_agreed: bool, advice: str = "add --yes") -> None:
+    """Ask a terminal about any warning in these plans. A script only stops at their `risks`, and gets the `advice` on
+    how to accept them. Raises Failed."""
     if is_agreed or not any(map(has_warnings, plans)):
         return
     if is_attended():
         if not click.confirm("Roll back anyway?", err=True):
             raise Failed("nothing was changed")
     elif any(plan.get("risks") for plan in plans):
-        raise Failed("nothing was changed; to accept these risks, add --yes")
+        raise Failed(f"nothing was changed; to accept these risks, {advice}")
 
 
 def confirm_service_change(client: Client, name: str, change: dict[str, Any], verb: str) -> bool:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 
 import click
 
-from raftyard.actors.errors import Conflict, InvalidRequest, NotFound, NotPermitted
+from raftyard.actors.errors import Conflict, InvalidRequest, NotFound, NotPermitted, command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.api.calling.http_client import TooOld
 from raftyard.api.client import Client
@@ -43,7 +43,13 @@ def roll_back_whole_stack(client: Client, name: str, version: int | None, option
     if options.is_dry_run:
         echo_restore_advice(plan.get("undoing_backups", ()), is_rolled_back=False)
         return
-    confirm_rollbacks([plan], is_agreed=options.is_agreed)
+    if options.undo is None:
+        confirm_rollbacks([plan], is_agreed=options.is_agreed)
+    else:
+        # Repeating `up` with `--yes` would make another release, and undo only that one.
+        number_words = [str(plan["release"])] if plan.get("release") else []
+        command = command_line("rollback", "-p", name, *number_words, "--yes", cluster=client.cluster)
+        confirm_rollbacks([plan], is_agreed=options.is_agreed, advice=f"run `{command}`")
     deployed = client.ask(
         "POST", path, _make_body(plan, options), version=plan["version"] if version is None else version
     )

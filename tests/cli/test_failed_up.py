@@ -52,6 +52,20 @@ def test_a_failed_release_is_undone_as_a_whole_and_up_still_fails(shop):
     assert images(shop) == ["app:2", "app:2"]
 
 
+def test_a_refusal_names_the_command_that_undoes_the_release(project):
+    def db(tag):
+        return QUICK | {"image": f"redis:{tag}", "volumes": ["/data"]}
+
+    project.write(web=app(1), db=db(7))
+    project.run("up")
+    project.write(web=app(2, fails_to_start=True), db=db(8))
+    assert "to accept these risks, run `raftyard rollback -p shop 1 --yes`" in project.run(UP, 1).stderr
+    assert project.spec("db")["image"] == "redis:8"
+
+    project.run("rollback -p shop 1 --yes")
+    assert project.spec("db")["image"] == "redis:7"
+
+
 def test_nothing_is_undone_after_an_invalid_file_a_timeout_or_an_automatic_rollback(shop):
     shop.write(web=app(2) | {"ports": ["none"]}, worker=app(2))
     shop.run(UP, 2)
