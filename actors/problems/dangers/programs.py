@@ -42,8 +42,8 @@ def _find_newer_writer(sides: Sides, name: str, spec: ServiceSpec) -> Version | 
     if not spec.image:
         return None
     service = sides.state.service_table().find(name)
-    # While a service is leaving its stack, a successor may have opened its data.
-    continues = service is not None and service.departure is None
+    # Another image may have opened the data of a service that is leaving its stack, or that gets other volumes.
+    continues = service is not None and service.departure is None and service.spec.volumes == spec.volumes
     if old is not None and continues and not proposal.is_rollback and _name_build(old.spec) == _name_build(spec):
         return None
     # A service that returns may find its anonymous volumes again.

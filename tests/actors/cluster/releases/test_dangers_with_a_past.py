@@ -98,3 +98,11 @@ def test_the_plan_of_a_rollback_names_the_migration_that_a_restore_has_undone(si
         "shop_migrate": "runs again, because its data was restored",
     }
     assert rollback["changed"] == ["shop_web", "shop_migrate"]
+
+
+def test_an_unchanged_image_is_too_old_for_a_volume_that_a_newer_one_has_opened(sim):
+    for services in (db("postgres:16", "other"), db()):
+        deploy(sim, services)
+        sim.wait(2)
+
+    assert plan(sim, db(volume="other")) == "data-left other-data older-database"

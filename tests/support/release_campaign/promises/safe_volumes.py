@@ -85,6 +85,13 @@ class VolumesAreSafe(PromiseChecker):
             has_consent = self._has_consent(use, OLDER_PROGRAM) or self._is_restored_since(self._list_earlier(use)[-1])
             self.require(has_consent, f"{_describe(use)} runs on {use.name}, which {_describe(last)} has opened")
 
+    def _is_added_beside(self, use: VolumeUse, other: VolumeUse) -> bool:
+        """`up SERVICE` removes nothing, so a service that was renamed in the file is a new one, with its own data."""
+        if any(earlier.wanted.service == use.wanted.service for earlier in self._list_earlier(use)):
+            return False
+        deployments = [change for change in self._plans.changes if use.wanted.service in change.images]
+        return bool(deployments and deployments[-1].subjects) and other.wanted.service not in deployments[-1].subjects
+
     def _check_data(self, use: VolumeUse) -> None:
         earlier = self._list_earlier(use)
         if not earlier:
@@ -93,6 +100,8 @@ class VolumesAreSafe(PromiseChecker):
         last = earlier[-1]
         current = [other for other in earlier if other is last or other.until_ns > last.started_ns]
         if any(other.wanted.key in use.volume.written_ns for other in current) or self._is_restored_since(last):
+            return
+        if self._is_added_beside(use, last):
             return
         reason = f"{_describe(use)} starts on {use.name}, without what {_describe(last)} has written to {last.name}"
         self.require(self._has_consent(use, OTHER_DATA), reason)
