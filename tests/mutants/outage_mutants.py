@@ -16,6 +16,6 @@ OUTAGES: dict[str, Mutant] = {
         "_order_of_removal", "(idle, alive.running())", "(alive,)", STORIES,
     ),
     "counts on replicas whose host is silent": (
-        "plan_targets", "if not (restraint.in_doubt and", "if not (False and", STORIES,
+        "plan_targets", "if not has_replicas_in_doubt:", "if True:", STORIES,
     ),
 }  # fmt: skip

@@ -18,7 +18,7 @@ RELEASES: dict[str, Mutant] = {
     ),
     "keeps the failures of a version that has left": ("_judge_port", "sample.age_s <= serving_s", "True", STORIES),
     # check_only_canary_started
-    "starts the canary where no visitor arrives": ("_only_beside", "-visits.get(node, 0)", "0", STORIES),
+    "starts the canary where no visitor arrives": ("_limit_for_canary", "-visits.get(node, 0)", "0", STORIES),
     # check_visitors_are_relieved_first
     "rolls back the visited host last": ("_in_order", "if visits:", "if False:", STORIES),
     # check_outcomes

@@ -25,7 +25,7 @@ def test_replicas_are_spread_over_free_capacity_level_by_level():
     assert dict(loop.ask(api=15).load_distribution) == {"small": 5, "large": 5, "middle": 5}
 
 
-def test_ninety_nine_replicas_on_five_nodes_are_ninety_nine():
+def test_all_ninety_nine_replicas_are_placed_on_five_nodes():
     loop = ControlLoop(nodes=5)
     call = loop.ask(web=99)
     assert (call.status, call.placed, call.pending) == ("executed", 99, 0)
@@ -47,7 +47,7 @@ def test_replicas_without_room_wait_with_the_reason_until_a_node_joins():
     assert loop.state.pending() == ()
 
 
-def test_a_node_that_joins_draws_nothing_from_the_others():
+def test_no_replicas_move_to_a_node_that_joins():
     loop = ControlLoop(nodes=2)
     loop.ask(web=100)
     loop.add("n2")
@@ -102,7 +102,7 @@ def test_scaling_up_and_down_again_restores_the_same_tasks():
     assert loop.tasks() == before
 
 
-def test_scaling_down_takes_what_does_not_run_first_and_then_the_highest_slot():
+def test_scaling_down_removes_replicas_that_are_not_running_first_and_then_the_highest_slot():
     loop = ControlLoop(nodes=1)
     loop.ask(web=6)
     tasks = loop.tasks()
@@ -112,7 +112,7 @@ def test_scaling_down_takes_what_does_not_run_first_and_then_the_highest_slot():
     assert sorted(loop.tasks()) == [1, 2, 3, 5]
 
 
-def test_scaling_down_gives_up_lost_replicas_first():
+def test_scaling_down_removes_lost_replicas_first():
     loop = ControlLoop(nodes=2, capacity=5)
     loop.ask(web=10)
     loop.status("n1", "down")
@@ -138,7 +138,7 @@ def test_room_released_by_one_service_is_used_by_another_in_the_same_call():
     assert (call.placed, call.pending) == (10, 0)
 
 
-def test_services_of_one_call_know_of_each_others_room():
+def test_services_of_one_call_share_the_free_room():
     loop = ControlLoop()
     loop.add("large", 10)
     loop.add("small", 4)
@@ -159,7 +159,7 @@ def test_a_failed_task_is_replaced_in_its_slot():
     assert [slot for slot in before if before[slot] != after[slot]] == [2]
 
 
-def test_at_rest_there_is_no_plan():
+def test_a_settled_cluster_needs_no_plan():
     loop = ControlLoop(nodes=2, capacity=5)
     assert plan_repair(loop.state) is None
     loop.ask(web=20)
@@ -193,7 +193,7 @@ def test_the_reason_for_pending_replicas_is_given_for_each_node():
     assert loop.state.pending()[0].reason.startswith("no node is ready: 12 of 12 replicas wait; 3 nodes are known")
 
 
-def test_a_plan_of_many_runs_is_cut_and_the_next_one_goes_on(monkeypatch):
+def test_a_plan_with_too_many_runs_is_continued_by_the_next_one(monkeypatch):
     monkeypatch.setattr("raftyard.actors.scheduling.reconcile.MAX_RUNS", 3)
     loop = ControlLoop(nodes=10, capacity=4)
     plan = plan_call(loop.state, c.ServiceCall(id="x", services=(c.ServiceRequest(name="web", replicas=40),)))
@@ -206,7 +206,7 @@ def test_a_plan_of_many_runs_is_cut_and_the_next_one_goes_on(monkeypatch):
     assert len(loop.tasks()) == 5
 
 
-def test_a_plan_made_on_an_older_state_is_taken_as_far_as_it_fits():
+def test_an_outdated_plan_is_applied_as_far_as_it_fits():
     loop = ControlLoop(nodes=2, capacity=10)
     loop.submit(web=10)
     late = loop.next_command()

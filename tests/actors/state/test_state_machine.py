@@ -15,7 +15,7 @@ from raftyard.actors.state.values.task_states import TaskState
 # nodes
 
 
-def test_a_node_joins_ready_and_the_same_again_changes_nothing():
+def test_a_node_joins_as_ready_and_joining_again_changes_nothing():
     log = Log()
     assert log.add("n0", port=8001).nodes
     assert log.add("n0", port=8001).duplicate
@@ -34,7 +34,7 @@ def test_a_name_or_address_in_use_is_refused():
     assert log.add("n1", port=8001).ok
 
 
-def test_a_removed_node_takes_its_tasks_along_and_its_name_may_come_back():
+def test_removing_a_node_removes_its_tasks_and_frees_its_name():
     log = Log(nodes=2)
     log.run(4, (1, 2, 0), (3, 2, 1))
     outcome = log.do(c.RemoveNode(name="n0"))
@@ -62,7 +62,7 @@ def test_nodes_may_trade_addresses_but_never_share_one():
     assert log.add("c", 10, 9002).nodes
 
 
-def test_only_the_leader_of_the_entrys_term_says_how_a_node_is():
+def test_only_the_leader_of_the_entrys_term_sets_the_status_of_a_node():
     log = Log(nodes=1)
     assert log.do(c.SetNodeStatus(name="n0", status="down", term=2)).code == "stale-term"
     assert log.state.node("n0").status == "ready"
@@ -150,7 +150,7 @@ def test_a_start_in_a_lost_slot_shuts_the_lost_task_down_in_the_same_step():
     assert log.state.tasks_of("n0") == ()
 
 
-def test_stops_never_take_more_than_are_too_many():
+def test_a_plan_stops_no_more_than_the_surplus_replicas():
     log = Log(nodes=1)
     log.run(5, (1, 5, 0))
     log.place(stops=[(1, 5)])
@@ -281,7 +281,7 @@ def test_a_task_that_its_agent_never_saw_is_forgotten_when_it_is_stopped():
     assert [task.slot for task in log.state.tasks_of("n0")] == [1]
 
 
-def test_a_node_that_started_anew_no_longer_has_what_it_was_told_to_stop():
+def test_a_restarted_node_no_longer_has_the_tasks_that_it_had_to_stop():
     log = Log(nodes=1)
     log.run(2, (1, 2, 0))
     log.report("n0", [(1, TaskState.RUNNING), (2, TaskState.RUNNING)])
@@ -311,7 +311,7 @@ def test_further_clusters_are_created_replaced_and_removed():
 # snapshots
 
 
-def test_a_restored_state_is_the_same_and_goes_on_the_same():
+def test_a_restored_state_equals_the_original_and_behaves_like_it():
     log = Log(nodes=3)
     log.run(9, (1, 4, 0), (5, 4, 1))
     log.report("n0", [(1, TaskState.FAILED), (2, TaskState.RUNNING)])
@@ -329,7 +329,7 @@ def test_a_restored_state_is_the_same_and_goes_on_the_same():
 
 
 @pytest.mark.parametrize("data", [b"", b"garbage", b"\x80"])
-def test_bytes_that_are_no_snapshot_are_refused_and_change_nothing(data):
+def test_an_invalid_snapshot_is_refused_and_changes_nothing(data):
     log = Log(nodes=1)
     before = log.state.digest()
     with pytest.raises(SnapshotError):
@@ -357,7 +357,7 @@ def test_the_last_node_is_not_removed():
     assert [node.name for node in log.state.nodes()] == ["n1"]
 
 
-def test_a_temporary_service_has_what_a_command_needs_and_is_found_by_nobody():
+def test_a_temporary_service_has_what_a_command_needs_and_is_not_discoverable():
     log = Log(nodes=1)
     spec = ServiceSpec(
         image="web",
