@@ -166,7 +166,7 @@ class Node(Member):
 
     @property
     def founder(self) -> str:
-        """The ID of the first host, or nothing if it is the only one. Its nodes are recorded without a host ID."""
+        """The ID of the first host, whose nodes are recorded without a host ID. Empty if there are no other hosts."""
         return self._hosts.hosts.founder
 
     @property
@@ -184,7 +184,7 @@ class Node(Member):
 
     @property
     def host_conditions(self) -> Mapping[str, tuple[Condition, ...]]:
-        """The conditions of hosts, by the `host_id` of their nodes. Empty if nested: the parent reacts to them."""
+        """The conditions of hosts, by their nodes' `host_id`. Empty in a nested cluster, whose parent handles them."""
         conditions = {} if self.is_nested else self._hosts.conditions
         return {"" if host == self.founder else host: own for host, own in conditions.items()}
 

@@ -147,7 +147,7 @@ class Client(OutputVerbs):
         confirm: bool = False,
         within: Within = None,
     ) -> list[ServiceDetail]:
-        """Return services to their newest version that worked and differs from what runs. See `rollback_stack`."""
+        """Roll services back to their last working version that differs from the current one. See `rollback_stack`."""
         return self._act_on_services("rollback", services, within, _rollback_body(to_release, confirm=confirm))
 
     def restart_service(self, services: str | Iterable[str], *, within: Within = None) -> list[ServiceDetail]:
@@ -268,7 +268,7 @@ class Client(OutputVerbs):
     # -- volumes
 
     def use_volume(self, volume: str, node: str, *, accept_loss: bool = False) -> VolumeUsed:
-        """Continue with the data that a node has of a volume. If that is not the newest, or the node has none, this
+        """Select which node's copy of a volume to use. If that copy is not the newest, or the node has none, this
         raises Conflict, unless you `accept_loss`."""
         path = f"volumes/{quote(volume, safe='')}"
         if not accept_loss and (dangers := self._ask("GET", path_of(path, "nodes", node))["dangers"]):

@@ -96,7 +96,7 @@ class NoOtherHost(Cause, frozen=True):
 
 
 class MembersWait(Delay, frozen=True):
-    """`obstacles` are by member, counted from 0."""
+    """Members of a database cannot start. `obstacles` has the cause for each, counted from 0."""
 
     obstacles: dict[int, Cause]
 
@@ -163,7 +163,7 @@ class DataBusy(Delay, frozen=True, kw_only=True):
 
 
 class Restarting(Delay, frozen=True, kw_only=True):
-    """`last` is how the last attempt has ended, if that is known."""
+    """Replicas have ended, and wait to restart. `last` is how the last attempt has ended, if that is known."""
 
     pending: Pending
     retry_s: float | None

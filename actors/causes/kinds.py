@@ -64,7 +64,8 @@ class NotStarted(Cause, frozen=True):
 
 
 class ImageNotPulled(Cause, frozen=True, kw_only=True):
-    """`answer` is the registry's. `context` is what others have put before the sentence: a node, or logins."""
+    """An image cannot be pulled. `answer` comes from the registry, and `context` is a prefix that names a node or
+    logins."""
 
     image: str
     answer: str

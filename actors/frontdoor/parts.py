@@ -70,7 +70,9 @@ from .volumes.volumes import Volumes
 
 
 class Parts:
-    """`all` are notified in this order. The Cluster itself only uses the parts that have a name here."""
+    """The parts of a front door.
+
+    `all` are notified in this order. The Cluster itself only uses the parts that have a name here."""
 
     def __init__(self, shared: PartContext, home: Home, settings: ClusterSettings, salt: int) -> None:
         offer, parent, is_first = settings.offer, home.spec.parent, home.spec.cluster == "0"

@@ -143,7 +143,7 @@ class _Hosted:
         self.running: dict[str, None] = {}
         """The nodes that should run, whether or not they do."""
         self.halting: dict[str, None] = {}
-        """Nodes whose actors were told to stop, and may not have ended yet."""
+        """Nodes whose actors were asked to stop, and may not have ended yet."""
         self.hosts: HostTable = message.settings.hosts or HostTable()
         self.elsewhere: tuple[NodeSpec, ...] = ()
         """The cluster's nodes on other hosts."""

@@ -21,7 +21,8 @@ GAP_S = 25.0
 _HIDES_OTHERS = ("no-leader", "old-version", "cannot-load")
 """With these problems, nothing is known about the others of a cluster."""
 _UNTOLD = ("plain-http", "receiver-away")
-"""The first is about the server that was asked, and the second would have to be told to the receiver that is away."""
+"""The kinds of problems that cause no notification. The first only concerns the server that was asked, and the second
+would go to the very receiver that is unreachable."""
 
 
 class LastingProblems:
@@ -50,7 +51,7 @@ class LastingProblems:
         self._seen = {key: times for key, times in self._seen.items() if now_s - times[1] <= REMEMBERED_S}
 
     def news(self, told: Iterable[ToldProblem], now_s: float) -> dict[str, ProblemView]:
-        """The problems of everything that has been worse than what was told for a minute, by subject."""
+        """Return the problems, by subject, that have for a minute been worse than what was last reported."""
         untold: dict[str, int] = {}
         for affected, grade in [divide_subject(known) for known in told if not self._is_over(known, now_s)]:
             untold[affected] = max(grade + 1, untold.get(affected, 0))
@@ -72,7 +73,7 @@ class LastingProblems:
 
 def is_well(clusters: Mapping[str, HealthView], known: Notifying) -> bool:
     """Whether heartbeats may be sent. Their own failures do not prevent the next attempt. Nor does a warning that
-    somebody has been told of, because a monitor that is already alarmed would not report an outage."""
+    has already been reported, because a monitor that is already alarmed would not report an outage."""
     heartbeats = [receiver.name for receiver in known.receivers if receiver.is_heartbeat]
     arrived = _list_arrived(known)
 

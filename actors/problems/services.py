@@ -506,7 +506,7 @@ def _list_pull_failures(service: ServiceFacts) -> Iterator[Cause]:
 
 
 _ENDED = ("exited", "ends-repeatedly", "stopped")
-"""These are only warnings, because the replicas may be meant to end."""
+"""The kinds of problems that are only warnings, because the replicas may be meant to end."""
 
 
 def _is_down(service: ServiceFacts) -> bool:

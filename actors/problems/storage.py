@@ -16,7 +16,7 @@ _EXPLAINED = ("nodes-unreachable", "nodes-silent", "disk-failing")
 
 
 class StorageFailure(NamedTuple):
-    """`host` is the address of the node's host, if there are several."""
+    """A node cannot use its storage. `host` is the address of the node's host, if there are several."""
 
     node: str
     host: str

@@ -1,4 +1,4 @@
-"""Problems as people are told of them elsewhere: as text for chats and email, and as JSON for webhooks."""
+"""Formats problems for notifications: as text for chats and email, and as JSON for webhooks."""
 
 from __future__ import annotations
 

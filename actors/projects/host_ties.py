@@ -10,7 +10,7 @@ from .needs import Need
 
 
 def spans_hosts(service: Any) -> bool:
-    """Check whether a service of a Compose document has replicas on several hosts in any case."""
+    """Check whether a service of a Compose document is meant to run on several hosts: it is global, or has standbys."""
     match service:
         case {"deploy": {"mode": "global" | "global-job"}}:
             return True
@@ -32,8 +32,10 @@ def constrain_service(service: dict[str, Any], nodes: Sequence[str]) -> None:
 
 
 def add_fields(service: dict[str, Any], fields: Mapping[str, Any], **placement: Any) -> None:
-    """Set fields of the spec and of its placement below `x-raftyard`. A key `deploy` would change the default restart
-    policy. YAML's anchors may share the parts of a service with others, so these are copied."""
+    """Set fields of the spec and of its placement under `x-raftyard`.
+
+    They do not go under `deploy`, because adding that key would change the default restart policy. The mappings are
+    copied, because YAML anchors may share them with other services."""
     ours = service["x-raftyard"] = {**(service.get("x-raftyard") or {}), **fields}
     if placement:
         ours["placement"] = (ours.get("placement") or {}) | placement
@@ -46,8 +48,10 @@ def find_tied_services(specs: Mapping[str, ServiceSpec], needs: list[Need], rela
 
 
 def _must_stay(spec: ServiceSpec, relative: Mapping[str, str], *, needs_permission: bool) -> bool:
-    """Check whether a service needs a tie. Writable directories that the settings allow keep their replicas anyway, and
-    can move. Where the user has chosen the nodes, absolute paths mean theirs."""
+    """Check whether a service has to be tied to this host.
+
+    A writable directory that the settings allow needs no tie: it already holds its replicas in place, and can be moved.
+    If the user has chosen the nodes, absolute paths refer to those nodes."""
     if spec.is_global or spec.standbys or spec.placement.tied_to is not None:
         return False
     mounts = [mount for mount in spec.volumes if mount.source in relative and not mount.anywhere]

@@ -21,7 +21,9 @@ _PRIVATE = re.compile(r".*\.(env|key|p12|pfx|jks|htpasswd)|\.env\..*|htpasswd", 
 
 
 class LocalFile(NamedTuple):
-    """`path` is relative to the mounted directory, and empty for a file that is mounted itself."""
+    """A file to send with a stack.
+
+    `path` is relative to the mounted directory, and empty for a file that is mounted itself."""
 
     path: str
     name: str

@@ -554,7 +554,7 @@ class Raft:
         return persist
 
     def _hold_back(self, persist: Persist | None) -> tuple[PeerMessage, ...]:
-        """Delay the outgoing messages until their term is durable. Returns them if this step writes it. Otherwise, they
+        """Delay outgoing messages until the term is durable. Returns them if this step saves the term. Otherwise, they
         stay in `held` until the earlier write completes."""
         waiting, self.out = self.out, []
         if persist is not None and persist.hard_state is not None:

@@ -103,7 +103,7 @@ class ReplicaTable:
         """While the engine is silent: whether each of its running replicas still answers, by ID, as far as that can be
         told."""
         self.is_lost = False
-        """Whether it has been silent for so long that its replicas should be replaced."""
+        """Whether the engine has been silent for long enough that its replicas should be replaced."""
 
     def want(self, wanted: dict[ReplicaKey, DesiredReplica]) -> None:
         """Set what should run, and forget everything else."""

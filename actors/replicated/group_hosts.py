@@ -55,7 +55,9 @@ class MemberLocations:
 
 
 class GroupHosts:
-    """`names` are all members in order, one in each process. `home` contains the member in this process."""
+    """The processes of a group.
+
+    `names` are all members in order, one in each process. `home` contains the member in this process."""
 
     def __init__(
         self,

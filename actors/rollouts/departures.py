@@ -1,4 +1,4 @@
-"""Adds the services that have left a stack to the verdict on its release, and words what becomes of them."""
+"""Extends the verdict on a release with the services that were removed from the stack, and what happens to them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .facts import DepartureFacts, RolloutFacts
 
 MAX_OUTPUT_LINES = 10
 MAX_RETURN_S = MAX_RETRY_MS / 1_000 + 5
-"""For so long after a deployment, its failure is not final while a stopped service may yet return."""
+"""How long after a deployment a stopped service may still be restarted. Until then, a failure is not final."""
 _RESOURCES = {
     "data": "its data in {name}",
     "port": "its port {name}",
@@ -30,7 +30,7 @@ Services = Mapping[str, RolloutFacts | None]
 
 
 def describe_candidate(candidate: Candidate) -> str:
-    """Say in a plan what becomes of an omitted service that listens, in words that follow its name."""
+    """Describe what a plan does to a listening service that the stack no longer has. The text follows its name."""
     if candidate.is_running_job:
         return _AFTER_RUN
     obstacles = candidate.leaver.obstacles
@@ -54,7 +54,9 @@ def list_departures(services: Services) -> list[DepartureFacts]:
 
 
 def fail_displaced(verdicts: list[ServiceRollout], services: Services) -> None:
-    """Fail the successors that were stopped for a return. Without replicas, they would seem to have succeeded."""
+    """Mark new services as failed if they were stopped so that their predecessors could run again.
+
+    They have no replicas, and would otherwise seem to have succeeded."""
     by_name = {verdict["name"]: verdict for verdict in verdicts}
     for departure in list_departures(services):
         for name, failure in departure["displaced"].items():
@@ -80,7 +82,7 @@ def _describe_displacement(name: str, leaver: str, failure: str) -> ProblemView:
 
 
 def with_departures(view: RolloutView, services: Services, max_monitor_s: float | None) -> RolloutView:
-    """Let a verdict wait for removals and returns that are about to happen, and name the services that are left."""
+    """Keep a verdict open while removed services are about to be deleted or restarted, and list those services."""
     departures = list_departures(services)
     leaving = {departure["name"]: _describe_departure(departure) for departure in departures}
     if view["state"] == "failed":

@@ -7,7 +7,7 @@ from .facts import RolloutFacts, Versions
 from .progress import JOBS
 
 _NOT_BROKEN = ("paused", "overtaken", "unreachable", "image-unknown")
-"""These causes and kinds of problems say nothing about the replicas."""
+"""The causes and kinds of problems that do not mean that the replicas are broken."""
 
 
 def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:

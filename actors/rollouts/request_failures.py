@@ -15,12 +15,12 @@ from ..programs.proxy.agreed import OVERDUE_S, SLOW_S
 WINDOW_S = 8.0
 """All requests of this time are judged."""
 ENOUGH = 5
-"""If there were fewer, earlier ones are added until there are so many."""
+"""The minimum number of requests to judge. If the window has fewer, earlier ones are added."""
 OLDEST_S = 60.0
 LASTS_S = 2.0
 """Failures that began more recently may be a stray burst, or end when the replica has warmed up."""
 FEW, FEW_LAST_S = 3, 5.0
-"""With few visitors, so many failures suffice if they are spread over this time."""
+"""With little traffic, FEW failures suffice if they are spread over FEW_LAST_S."""
 ENDS_S = 20.0
 """Requests are not failing after this time without a failure, even if there have been no others since."""
 LATEST_S = 1.5

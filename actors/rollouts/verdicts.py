@@ -25,7 +25,7 @@ from .request_failures import advise_on_failures, is_judged
 
 _NOT_LISTENING = ("port-pending", "not-listening", "listens-elsewhere")
 _OF_UPDATES = ("update-failed", "rollback-failed", "rolled-back")
-"""These problems may be about another version, so they only explain a failure that the facts show."""
+"""Problems that may concern another version. They only explain a failure that the facts confirm."""
 _OF_REPLACED = ("port-closed", "start-command-failed")
 """During an update, these may belong to the replicas that it replaces in order to fix them."""
 _OF_CLIENTS = (*_NOT_LISTENING, "requests-fail")

@@ -69,7 +69,9 @@ class LeavingVisitors:
     def _wait_for_dns(
         self, node: str, dns: DnsList, movable: list[DnsRecordView], listed_in: list[str], now_s: float
     ) -> DrainReason | None:
-        """`listed_in` are the zones that have yet to withdraw the host. A new leader has to read each zone first, which
+        """Say why a drain still waits for DNS, if it does.
+
+        `listed_in` are the zones that have yet to withdraw the host. A new leader has to read each zone first, which
         does not undo a withdrawal."""
         if listed_in:
             self._withdrawals.pop(node, None)

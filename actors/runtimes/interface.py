@@ -222,7 +222,8 @@ class Observation(msgspec.Struct, frozen=True, kw_only=True):
     rivals: Mapping[str, ComposeRival] = {}
     """What Docker Compose has of these services."""
     strays: tuple[ComposeStray, ...] = ()
-    """Its running containers to which no replica has yielded, also of projects that are no stacks."""
+    """Compose's running containers that no replica has yielded to, including the ones of projects that are not
+    stacks."""
     foreign_changes: int = 0
     """A number that changes whenever other programs may have started containers."""
 
@@ -236,8 +237,10 @@ class ComposeStray(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PortCheck(msgspec.Struct, frozen=True, kw_only=True):
-    """`closed` are the ports in a replica that accept no connections. `sockets` are then the addresses and ports on
-    which it listens, as far as they are known. `instead` is the port that takes the place of the default one."""
+    """The result of checking a replica's ports.
+
+    `closed` are the ports in a replica that accept no connections. `sockets` are then the addresses and ports on which
+    it listens, as far as they are known. `instead` is the port that takes the place of the default one."""
 
     closed: tuple[int, ...] = ()
     sockets: tuple[tuple[str, int], ...] = ()
@@ -673,8 +676,8 @@ class Runtime(Protocol):
         ...
 
     def probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> Mapping[str, bool]:
-        """Find out without the engine which of these replicas still run, by ID. Omit those for which it cannot be told.
-        They are sent no data."""
+        """Find out without the engine which of these replicas still run, by ID. Omit replicas for which that cannot be
+        determined. They are sent no data."""
         ...
 
     def open_channel(self, seen: ObservedReplica, target: ChannelTarget, buffers: ChannelBuffers) -> OpenEnd:

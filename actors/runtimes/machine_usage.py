@@ -24,7 +24,9 @@ class _Ticks(NamedTuple):
 
 
 class MachineMeter:
-    """`data` is Raftyard's data directory. CPU and memory are read from `proc`, which only Linux has."""
+    """Measures this machine.
+
+    `data` is Raftyard's data directory. CPU and memory are read from `proc`, which only Linux has."""
 
     def __init__(self, data: Path, proc: Path = Path("/proc")) -> None:
         self._data = data

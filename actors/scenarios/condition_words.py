@@ -53,7 +53,7 @@ _WORDS: dict[str, tuple[str, ...]] = {
     "state of an update": (*get_args(UpdateState), ""),
 }
 _NAMES = ("node name", "service name", "host name")
-"""These depend on the scenario."""
+"""The kinds of values whose valid choices depend on the scenario."""
 _ATTRIBUTES: dict[str, dict[str, _Sort]] = {
     "node": {"name": _NODE_NAME, "role": _Sort("role"), "leader": _NODE_NAME}
     | dict.fromkeys(("term", "commit", "applied", "last", "load", "capacity"), _NUMBER),

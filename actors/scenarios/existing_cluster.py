@@ -13,7 +13,7 @@ _INSIDE = ("crash", "restart", "pause", "resume", "wipe", "disk", "engine", "clo
 """The verbs that need access to the cluster's process."""
 _HARMLESS = (*CHECKS, "wait", "log", "read", "heal", "backup")
 _PASSING = (*FAULTS, "transfer")
-"""Their effect ends with the scenario."""
+"""The verbs whose effect ends with the scenario."""
 _UNSUPPORTED = "is not supported on an existing cluster"
 
 

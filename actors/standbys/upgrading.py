@@ -13,7 +13,7 @@ from .watch import Watch
 
 
 class UpgradeWatch:
-    """Both groups of an active upgrade at one moment. `postgres/19-upgrade-*.sh` explains the verbs."""
+    """The old and the new members of an active upgrade at one moment. `postgres/19-upgrade-*.sh` explains the verbs."""
 
     def __init__(self, upgrade: Upgrade, watches: Mapping[str, Watch], now_ms: int) -> None:
         self.upgrade = upgrade

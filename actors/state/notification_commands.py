@@ -1,6 +1,7 @@
 """Applies commands about notifications.
 
-A problem is told once, whoever leads, because the log says that it was. It is forgotten when it is over.
+Each problem is reported once, whichever node leads, because the log records the report. It is forgotten when it is
+over.
 """
 
 from __future__ import annotations

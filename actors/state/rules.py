@@ -206,7 +206,7 @@ class Rules(IntEnum):
     PORTS_CAN_BE_SWAPPED = 18
     """Services that would wait for each other's ports stop at once (`services/joint_restarts.py`)."""
     RELEASES_ARE_RECORDED = 18
-    """Stacks and services record their releases, and rollbacks are chosen before the log (`releases/`)."""
+    """Stacks and services record their releases, and rollbacks are chosen before they enter the log (`releases/`)."""
 
     REPLACEMENTS_ARE_RECORDED = 19
     """The leader decides how the replicas of a service are replaced, and entries carry the result

@@ -11,7 +11,7 @@ FEW = 100
 """Up to this many services, counting the replicas of each is faster than counting all at once."""
 
 _Shown = tuple[tuple[object, ...], QueuedCall | None, str, View]
-"""Its surroundings, the newest call for it with its status, and the view."""
+"""A cached view of a service: what it depends on, the service's newest call, that call's status, and the view."""
 
 
 class ShownServices:

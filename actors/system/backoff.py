@@ -8,7 +8,9 @@ from ..units import ns_from_s
 
 
 class Backoff(msgspec.Struct, frozen=True, kw_only=True):
-    """`first_s` are the pauses after the first failures. Each further one is twice as long, up to `longest_s`."""
+    """An exponential backoff.
+
+    `first_s` are the pauses after the first failures. Each further one is twice as long, up to `longest_s`."""
 
     first_s: tuple[float, ...]
     longest_s: float

@@ -40,7 +40,8 @@ _logger = logging.getLogger("raftyard")
 
 MAX_IGNORED_INTERRUPTIONS = 100
 MAX_STEPS_OF_WAIT = 300_000
-"""Timers and polling never end, so a wait without a timeout fails after so many steps, and a virtual hour."""
+"""A wait without a timeout fails after this many steps and one virtual hour. Timers and polling would otherwise keep it
+going forever."""
 TIMER_LATENESS_NS = 1_000
 """Real timers are never exactly on time, and programs rely on `now > deadline`. So each advances their clocks."""
 _HOUR_NS = 3600 * 10**9

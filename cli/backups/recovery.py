@@ -1,5 +1,4 @@
-"""`raftyard recover`: continue with this host alone, after so many others were permanently lost that there is no
-majority.
+"""`raftyard recover`: continue with this host alone, after the majority of hosts was permanently lost.
 
 All nodes on this host get the newest log found here, which then lists them as the only members. Nothing is deleted:
 the previous files are kept next to the new ones. Other hosts that come back are rejected, because their logs may

@@ -1,4 +1,4 @@
-"""`raftyard notify`: who is told of problems."""
+"""`raftyard notify`: who is notified of problems."""
 
 from __future__ import annotations
 

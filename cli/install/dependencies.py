@@ -64,7 +64,9 @@ WIREGUARD_GO = Dependency(
 
 
 class Found(NamedTuple):
-    """`version` is None if the program is missing, and empty if it does not say."""
+    """A dependency as found on this machine.
+
+    `version` is None if the program is missing, and empty if it does not say."""
 
     dependency: Dependency
     version: str | None

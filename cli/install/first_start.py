@@ -1,4 +1,4 @@
-"""How the server becomes a host of a cluster, which only its first start has to be told."""
+"""How the server becomes a host of a cluster. Only its first start needs these settings."""
 
 from __future__ import annotations
 

@@ -56,7 +56,7 @@ class _Installation:
         self._links = {link: link.readlink() for link in (CURRENT, COMMAND) if link.is_symlink()}
 
     def is_replaced(self) -> bool:
-        """Check whether systemd has been told to start another program, or to use other settings."""
+        """Check whether systemd is now configured to start another program, or to use other settings."""
         return UNIT.read_bytes() != self._unit
 
     def restore_files(self) -> None:

@@ -50,7 +50,7 @@ class Standing(msgspec.Struct, frozen=True, kw_only=True):
     service: str
     text: str
     left_s: int = 0
-    """For how long it will stay so, if that is known."""
+    """How many seconds this state will last, if that is known."""
 
     def format_line(self, name_width: int) -> str:
         countdown = f" ({self.left_s} s left)" if self.left_s > 0 else ""
@@ -178,7 +178,7 @@ def _standing_of(name: str, service: ServiceRollout) -> Standing:
 
 
 def _list_ending_commands(rollout: RolloutView) -> list[Standing]:
-    """Repeat how to end the jobs that are waited for, because a terminal cuts long lines of progress."""
+    """List the commands that end the awaited jobs on lines of their own, because a terminal truncates long lines."""
     commands = [service["ending_command"] for service in rollout["services"] if "ending_command" in service]
     return [Standing(service="", text=f"to end it: {command}") for command in commands if sys.stdout.isatty()]
 
@@ -192,7 +192,8 @@ def _monitoring_left_s(service: ServiceRollout) -> float:
 
 
 def _is_known_warning(problem: ProblemView, is_new: Callable[[str], bool]) -> bool:
-    """Check whether an earlier `up` has shown this warning. Sentences can contain times, so its subject decides."""
+    """Check whether an earlier `up` has shown this warning. Subjects are compared, because the text can contain
+    times."""
     subject = [problem["kind"], problem.get("service"), problem.get("nodes"), problem.get("about")]
     return problem["severity"] == "warning" and not is_new(str(subject))
 

@@ -25,7 +25,7 @@ _MAX_SHOWN = 20
 _EXPLAINED = (".docker_networks", ".labels", ".ports")
 """The keys that decide who reaches a service."""
 _OF_ROUTERS = "traefik.http.routers."
-"""Such a label can leave its service without a domain."""
+"""The prefix of Traefik's router labels, which can leave a service without a domain."""
 
 
 @contextmanager

@@ -73,7 +73,9 @@ class HostFirewall:
         ]
 
     def _is_blocked(self, place: str, spec: ServiceSpec) -> bool:
-        """`place` is the URL of a domain, or an address such as `localhost:53/udp`."""
+        """Check whether the firewall blocks a place.
+
+        `place` is the URL of a domain, or an address such as `localhost:53/udp`."""
         if place.startswith("https://"):
             return is_blocked_by_ufw(self._ufw_status, urlsplit(place).port or 443, "tcp")
         number, _, protocol = place.rpartition(":")[2].partition("/")

@@ -83,7 +83,7 @@ def describe_ports(specs: Specs, single: Collection[str], warned: Collection[str
 
 
 def _describe_overlap(specs: Specs) -> Iterator[str]:
-    """These services start their new replicas first."""
+    """Describe the services that start their new replicas before they stop the old ones."""
     if by_default := [name for name, spec in specs.items() if not spec.update.order]:
         yield (
             f"{', '.join(by_default)} will run twice during releases, so that no request fails. If a service must "

@@ -1,4 +1,4 @@
-"""Turns the arguments of `Yard` into the settings of a server, and words their errors for programs."""
+"""Turns the arguments of `Yard` into the settings of a server, and rephrases their errors for Python callers."""
 
 from __future__ import annotations
 

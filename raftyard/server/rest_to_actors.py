@@ -66,7 +66,7 @@ class ActorClusters:
     """`api.interface.Clusters`, implemented with actors. Can be used by any thread outside of actors."""
 
     def __init__(self, system: System | SimulatedTime, data: DataFolder | None = None) -> None:
-        """`data` is where the clusters are stored."""
+        """Give the REST API access to the clusters of a system. `data` is where the clusters are stored."""
         self._system = system
         self._data = data
 

@@ -21,7 +21,9 @@ if TYPE_CHECKING:
 
 
 class Dns(Part):
-    """`open_world` is None if this server serves no domains, and in further clusters."""
+    """Handles the requests about DNS.
+
+    `open_world` is None if this server serves no domains, and in further clusters."""
 
     def __init__(self, shared: PartContext, open_world: Callable[[], DnsWorld] | None) -> None:
         super().__init__(shared)

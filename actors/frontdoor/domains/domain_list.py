@@ -28,7 +28,9 @@ _OF_CLIENTS = ("port-closed", "listens-elsewhere", "not-listening", "requests-fa
 
 
 class DomainLists(Part):
-    """`https_port` is 0 if this server does not serve domains. Only cluster 0 has `certificates`."""
+    """Answers requests for the list of domains.
+
+    `https_port` is 0 if this server does not serve domains. Only cluster 0 has `certificates`."""
 
     def __init__(
         self,

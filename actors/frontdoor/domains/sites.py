@@ -12,7 +12,9 @@ from .certificates import Certificates
 
 
 class Sites(Part):
-    """`cluster` is its name for engines. Only cluster 0 has `certificates`."""
+    """Keeps the web server's sites up to date.
+
+    `cluster` is the name by which engines know the cluster. Only cluster 0 has `certificates`."""
 
     def __init__(self, shared: PartContext, cluster: str, certificates: Certificates | None) -> None:
         super().__init__(shared)

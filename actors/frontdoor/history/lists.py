@@ -23,7 +23,7 @@ from ..base.questions import ANSWER_S, Answers
 
 
 class HistoryLists(Part):
-    """`pending` are the newest entries, which are still on this host."""
+    """Answers requests for the history. `pending` are the newest entries, which are still on this host."""
 
     def __init__(self, shared: PartContext, pending: Collection[HistoryEntry]) -> None:
         super().__init__(shared)

@@ -52,7 +52,7 @@ _LOST = "start the command again"
 
 
 class Channels(Part):
-    """`cluster` is the name of the cluster in the keys of replicas."""
+    """Connects clients to replicas. `cluster` is the name of the cluster in the keys of replicas."""
 
     def __init__(self, shared: PartContext, replicas: ReplicaDetails, cluster: str) -> None:
         super().__init__(shared)

@@ -45,7 +45,7 @@ from .kept_settings import KeptSettings
 from .older_rollbacks import OlderRollbacks
 
 SURVEY_S = 2.0
-"""An engine that is silent for so long may have the image."""
+"""How long to wait for an engine's answer. An engine that does not answer is assumed to have the image."""
 
 T = TypeVar("T")
 

@@ -50,7 +50,7 @@ from .kept_settings import KeptSettings
 from .stack_reading import ReadStack, StackReading
 
 ELECTION_S = 1.5
-"""If no leader can list the dangers of a deployment by then, it continues without the list."""
+"""How long a deployment waits for a leader to list its dangers. After that, it continues without the list."""
 
 Dangers = list[Danger]
 

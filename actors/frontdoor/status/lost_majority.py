@@ -16,13 +16,16 @@ from ..base.questions import Answers
 from .deliveries import Deliveries
 
 NO_LEADER = "0/no-leader//error"
-"""Its subject."""
+"""The subject of the problem that cluster 0 has no leader."""
 _CAUSES = ("disk-full", "storage-failed")
-"""These are told with it. The problems of services are not, because only a leader knows their secrets."""
+"""The kinds of problems that are reported together with a missing leader. Problems of services are left out, because
+only a leader knows which secrets to remove from them."""
 
 
 class LostMajority:
-    """`receivers` are the last known ones. They are kept, because a node with a full disk does not answer."""
+    """Notifies the receivers while cluster 0 has no leader.
+
+    `receivers` are the last known ones. They are kept, because a node with a full disk does not answer."""
 
     def __init__(self, shared: PartContext, deliveries: Deliveries) -> None:
         self._shared, self._deliveries = shared, deliveries

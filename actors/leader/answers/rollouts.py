@@ -155,7 +155,7 @@ def _gather_facts(
 
 
 def _add_evidence(facts: RolloutFacts, source: Source, record: ServiceRecord, log_index: int) -> None:
-    """Add what the service has yet to prove, or has failed to."""
+    """Add what the service still has to prove, and what it has failed to prove."""
     state = source.state
     if record.spec.domains and state.has_unopened_port(record.name):
         facts["has_unopened_port"] = True

@@ -14,10 +14,11 @@ from ...units import NS_PER_MS
 from ..ticks import TICK_MS
 
 DOWN_AFTER_MS = 600
-"""A worker has missed three messages of the control loop (every 200 ms), or a voter six of Raft's heartbeats (by
-default every 100 ms). Real hosts then get a grace period before their replicas are replaced: see status.py."""
+"""The silence after which a node is down. By then, a worker has missed three messages of the control loop (every 200
+ms), or a voter six of Raft's heartbeats (by default every 100 ms). Real hosts then get a grace period before their
+replicas are replaced: see status.py."""
 SILENT_AFTER_MS = 2_000
-"""From then on, plans are made without a node that is in its grace period."""
+"""The silence after which plans leave a node out, although it is still in its grace period."""
 NEVER = -1
 
 
@@ -26,7 +27,7 @@ class Liveness:
 
     def __init__(self, now_ns: int, heartbeat_ms: int = TICK_MS) -> None:
         self.down_after_ms = DOWN_AFTER_MS + max(0, heartbeat_ms - TICK_MS)
-        """Rarer heartbeats may be just as late."""
+        """The silence after which a node is down. It grows with the heartbeat interval, to allow the same delay."""
         self._heard: Ints = np.zeros(0, dtype=np.int64)
         self._known: Ints = np.zeros(0, dtype=np.int64)
         """Silence before this time does not count."""
@@ -69,7 +70,7 @@ class Liveness:
         return down.tolist(), ready.tolist()
 
     def oldest_answer_ns(self, nodes: Mask) -> int:
-        """Return the time since which all of these nodes have answered."""
+        """Return the oldest of these nodes' latest answers: all of them have answered since that time."""
         return int(self._heard[nodes].min()) if self._heard.size == nodes.size and nodes.any() else NEVER
 
     def silent_nodes(self, now_ns: int, for_ms: int) -> Mask:
@@ -77,7 +78,7 @@ class Liveness:
         return now_ns - np.maximum(self._heard, self._known) >= for_ms * NS_PER_MS
 
     def silence_ms(self, now_ns: int, number: int) -> int:
-        """Return for how long a node has been silent. One that has just joined has not been."""
+        """Return for how long a node has been silent, or 0 if it has only just joined."""
         if number >= self._heard.size:
             return 0
         return (now_ns - max(int(self._heard[number]), int(self._known[number]))) // NS_PER_MS

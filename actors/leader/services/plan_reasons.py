@@ -1,4 +1,4 @@
-"""Says in words what a plan does to a service, and why. Pure."""
+"""Describes what a plan does to a service, and why. Pure."""
 
 from __future__ import annotations
 

@@ -186,8 +186,8 @@ class VolumeBackups(Controller):
         return commands
 
     def _is_lost(self, backup: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
-        """Whether the service should continue with the newest backup, because its data has been missing or out of
-        reach for so long."""
+        """Check whether to restore the newest backup, because the data has been missing or unreachable for
+        `restore_after_s`."""
         table, volumes = self.leader.state.node_table(), self.leader.state.volume_table()
         now_ns = self.leader.context.now_ns()
         after_s, engines = backup.settings.restore_after_s, volumes.engines_with(backup.volume)

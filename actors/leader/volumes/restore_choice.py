@@ -15,7 +15,9 @@ MAX_MANUAL_AGE_MS = 48 * 3_600_000
 
 
 class RestoreChoice(NamedTuple):
-    """`other` is the backup that a user may prefer: a newer one that lacks files, or an older one that is complete."""
+    """The backup to restore.
+
+    `other` is the backup that a user may prefer: a newer one that lacks files, or an older one that is complete."""
 
     backup: Snapshot | None = None
     other: Snapshot | None = None

@@ -20,7 +20,7 @@ _REQUEST_HEADERS = "customrequestheaders."
 
 
 class Middleware(NamedTuple):
-    """`kind` is such as `basicauth`, or empty if the labels do not define it, or define it in several ways."""
+    """A Traefik middleware. `kind` is, for example, `basicauth`. It is empty if the labels define none, or several."""
 
     name: str
     kind: str = ""

@@ -23,7 +23,7 @@ _LATE_S = 1.1
 """If a report is late by this much, the replicas of its host only get traffic if there are no others."""
 _SILENT_S = 4.0
 """After this time without a report, a host's replicas get no packets, so that successors can have their addresses. The
-other hosts are told."""
+other hosts are notified."""
 GONE_S = 10.0
 """After this time without a report, the connections to a host's replicas are reset."""
 _PATIENCE_S = 15.0

@@ -31,7 +31,9 @@ _CHECK_S = 0.2
 
 
 class Conversions:
-    """`ordinary` is Docker's directory of volumes. One volume is converted at a time."""
+    """Moves volumes into and out of a pool.
+
+    `ordinary` is Docker's directory of volumes. One volume is converted at a time."""
 
     def __init__(self, mount: Path, trees: Trees, ordinary: Path) -> None:
         self._trees = trees

@@ -185,8 +185,8 @@ class OpenPorts:
         return [self._serve_one(port) for port in wanted]
 
     def _open_gate(self, wanted: dict[str, Any] | None) -> None:
-        """Open the gate for other hosts. If its port is taken, any other will do, because the hosts are told which it
-        is."""
+        """Open the gate for other hosts. If its port is taken, any other will do, because the hosts are sent its
+        number."""
         gate = self._gate
         if gate is not None and (wanted is None or wanted["host"] != gate.address[0]):
             gate.close()

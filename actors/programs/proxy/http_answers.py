@@ -23,7 +23,7 @@ _TRAILER = re.compile(rb"\r\ntrailer:", re.IGNORECASE)
 
 
 def is_unfinished(question: bytes, head: bytes | bytearray, received: int, end: bytes | bytearray) -> bool:
-    """Whether more or less than one answer has arrived for one request. False if that cannot be told.
+    """Whether more or less than one answer has arrived for one request. False if that cannot be determined.
 
     question: the request, if it is known. head, end: the first and the last bytes of the answer. received: its length
     so far.

@@ -23,7 +23,7 @@ RECORD = 1 << 14
 FRAME = RECORD - 1
 """The most data in a frame."""
 _DATA, _MORE, _END = b"d", b"m", b"e"
-"""`_MORE` is data that is followed by more data."""
+"""The types of records in a tunnel. `_MORE` is data that is followed by more data."""
 _IS_MORE = _MORE[0]
 _SCRATCH = bytearray(RECORD)
 

@@ -201,7 +201,7 @@ class EnginePools:
     # -- shutdowns
 
     def _begin_shutdown(self, request: MachineStops) -> None:
-        """Begin to hand the pools over. Targets are told directly, too, because there may be no leader."""
+        """Begin to hand the pools over. Targets are notified directly, too, because there may be no leader."""
         is_new = self._shutdown is None
         self._shutdown = request
         if is_new:

@@ -90,7 +90,7 @@ class KeptContainers:
 
     def _list_kept_slots(self) -> set[_Slot]:
         """List the slots whose containers are kept, according to the newest assignments of each cluster. All nodes of
-        an engine are told the same slots, but only when their own assignments change."""
+        an engine receive the same slots, but only when their own assignments change."""
         newest = self._table.newest_assignments()
         return {(cluster, *slot) for cluster, assigned in newest.items() for slot in assigned.kept_slots}
 

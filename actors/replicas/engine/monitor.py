@@ -25,7 +25,7 @@ from .slow_starts import SlowStarts
 from .start_guard import StartGuard
 
 LATE_S = 1.0
-"""Most programs listen by then, and need no notice in the log."""
+"""How long a replica may take to listen before the log mentions it. Most programs are faster."""
 
 
 class _Check(Message, frozen=True, kw_only=True, gc=False):
@@ -66,7 +66,7 @@ class ReplicaMonitor:
         self.failed_starts = FailedStarts(context, table, calls, self.checks, refresh)
         self.health: dict[str, bool | None] = {}
         self.service_ranks: dict[str, dict[str, str]] = {}
-        """Both as of the last list, see `Routing`."""
+        """The health and the ranks of replicas as of the engine's last listing. See `Routing`."""
 
     def receive(self, message: object) -> bool:
         """Handle its own timer, and the answers of the disk's probe. Returns False for all other messages."""
@@ -209,7 +209,9 @@ class ReplicaMonitor:
         return TaskState.STARTING if port else TaskState.RUNNING
 
     def _may_be_stopping(self, replica: ObservedReplica) -> bool:
-        """Ask whether an unhealthy replica is only slow to follow `docker stop`, and return what is known so far."""
+        """Check whether an unhealthy replica may just be shutting down after `docker stop`.
+
+        The engine is asked in the background, so this returns what is known so far."""
         tracked = self._table.tracked[replica.key]
         if not self._table.wanted[replica.key].is_kept or tracked.is_stopping is False:
             return False
@@ -226,7 +228,7 @@ class ReplicaMonitor:
         return True
 
     def _has_network_again(self, key: ReplicaKey) -> bool:
-        """Check whether the service runs whose network a replica shares."""
+        """Check whether a replica shares the network of another service, and that service is running."""
         kind, _, owner = self._table.wanted[key].spec.network_mode.partition(":")
         running = self._table.running.values()
         services = [(replica.key.cluster, replica.service) for replica in running]

@@ -15,7 +15,8 @@ from .health import HealthChecks
 from .worker import EngineWorker
 
 BROKEN_AFTER_S = 8.0
-"""The leader is told once the engine has been silent for this long. A busy engine may need seconds for an answer."""
+"""The leader is notified once the engine has been silent for this long. A busy engine may need seconds for an
+answer."""
 CHECK_S = 1.0
 
 

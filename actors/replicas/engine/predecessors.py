@@ -17,7 +17,7 @@ Slot = tuple[str, str, int]
 
 
 def without_superseded(wanted: Mapping[ReplicaKey, DesiredReplica]) -> dict[ReplicaKey, DesiredReplica]:
-    """Leave out the replicas that have a successor. Their nodes have not been told yet."""
+    """Leave out the replicas that have a successor. Their nodes do not know that yet."""
     last: dict[Slot, int] = {}
     for key, replica in wanted.items():
         if _writes_alone(replica):

@@ -33,7 +33,7 @@ from ..desired_replicas import place_of
 from ..engine_messages import CheckAccess, CheckLogin, MeasureReplicas, NodesHere, OrderReplicas, RunReplicas
 
 PATIENCE_S = 4.0
-"""Output that an engine has not returned by then is omitted. The front door waits slightly longer."""
+"""How long to wait for an engine's output before it is omitted. The front door waits slightly longer."""
 
 
 class _Late(Message, frozen=True, kw_only=True, gc=False):
@@ -53,7 +53,9 @@ class _Question:
 
 
 class EngineSwitch(Actor):
-    """`own` are the engines of single nodes, by `place_of`. All other nodes use the engine `shared`."""
+    """Routes messages to the engine of each node.
+
+    `own` are the engines of single nodes, by `place_of`. All other nodes use the engine `shared`."""
 
     def __init__(self, shared: str, own: Mapping[str, str]) -> None:
         super().__init__()

@@ -102,7 +102,7 @@ class EngineStorage:
         self._listed_with = ()
 
     def _read_names(self, then: Callable[[bool], None]) -> None:
-        """Read the names of volumes. `then` is told whether the engine has answered."""
+        """Read the names of volumes. `then` is called with whether the engine has answered."""
         self._names_ns = self._now_ns() + ns_from_s(VOLUMES_S)
 
         def done(result: CallResult[tuple[NamedVolume, ...]]) -> None:

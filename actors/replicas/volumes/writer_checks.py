@@ -153,7 +153,7 @@ class WriterChecks:
         self._calls.run(RuntimeVolumes.writers, mounts, lane="call", then=done)
 
     def finish_start(self, key: ReplicaKey) -> None:
-        """Note that the engine has started a replica, or has failed to."""
+        """Note that the engine's attempt to start a replica has ended, successfully or not."""
         self._starting.pop(key, None)
 
     def _reason_to_wait(

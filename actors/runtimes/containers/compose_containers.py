@@ -35,7 +35,7 @@ class ComposeContainer(msgspec.Struct, frozen=True, kw_only=True):
     depends_on: dict[str, str]
     """The conditions by service, such as `service_healthy`."""
     anonymous_volumes: dict[str, str]
-    """Their names by their paths in the container."""
+    """The names of its anonymous volumes, by their paths in the container."""
     named_volumes: tuple[str, ...] = ()
 
     @property

@@ -84,7 +84,9 @@ def machine_program(
 
 
 class HelperExit(NamedTuple):
-    """`output` is the standard output of the container, and after a failure its standard error, too."""
+    """The result of a helper container.
+
+    `output` is the standard output of the container, and after a failure its standard error, too."""
 
     code: int
     output: str

@@ -19,8 +19,10 @@ STOP_S = 30.0
 
 
 def as_member(wanted: DesiredReplica, image: Mapping[str, Any]) -> DesiredReplica:
-    """`image` is its configuration. As for any container, an entrypoint of the spec also replaces the command of the
-    image."""
+    """Return the replica with the driver as its entrypoint, which makes it a member of its database.
+
+    `image` is the configuration of its image. As for any container, an entrypoint in the spec also replaces the command
+    of the image."""
     spec = wanted.spec
     entrypoint = _words(image.get("Entrypoint")) if spec.entrypoint is None else spec.entrypoint
     command = spec.command or (_words(image.get("Cmd")) if spec.entrypoint is None else ())
@@ -46,11 +48,11 @@ def driver_script() -> str:
 
 
 def _words(given: str | list[str] | None) -> tuple[str, ...]:
-    """Podman reports a single word as a text."""
+    """Return an entrypoint or a command as a tuple. Podman reports a single word as a string."""
     return (given,) if isinstance(given, str) else tuple(given or ())
 
 
 def member_address(row: Mapping[str, Any]) -> str:
-    """Where the other members reach this container, which are in the same networks."""
+    """Return the address at which the other members, which share its networks, reach this container."""
     networks = row["NetworkSettings"]["Networks"]
     return next((networks[name]["IPAddress"] for name in sorted(networks) if networks[name]["IPAddress"]), "")

@@ -108,9 +108,9 @@ from .volumes.store import ContainerVolumes
 
 _MAX_TRIES = 5
 _LIST_WAIT_S = 3.0
-"""How long a list waits for the work that goes with it, which usually takes milliseconds."""
+"""How long a listing waits for the background work that it triggers, which usually takes milliseconds."""
 _OF_HOST = ("address already in use", "port is already allocated", "no space left", "read-only file system")
-"""Why a start fails although nothing is wrong with the container."""
+"""Error texts which mean that the host, not the container, is why a start failed."""
 
 
 class DockerRuntime:
@@ -154,7 +154,7 @@ class DockerRuntime:
         permit = self._access.permit_spec
         self.volumes = ContainerVolumes(self._api, home, self._folder, permit, self._pools, self._later)
         self._compose_services: Mapping[str, int] = {}
-        """The services of the last `observe`. Every list tells the connector about their rivals."""
+        """The services given to the last `observe`. Each listing passes their Compose containers to the connector."""
         self._rivals = ComposeRivals()
         self._checks = ContainerChecks(self._api)
         self._usage = ContainerUsage(self._api)
@@ -248,7 +248,7 @@ class DockerRuntime:
         return was_behind or news != [False]
 
     def _is_unchanged(self, rows: list[Mapping[str, Any]]) -> bool:
-        """Check whether the last replicas are still true. A container that was only created may have started."""
+        """Check whether the replicas of the last listing are still up to date. A created container may have started."""
         known, replicas = self._seen
         return (
             rows is known

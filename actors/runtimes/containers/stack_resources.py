@@ -58,7 +58,7 @@ class StackResources:
         self._found: dict[str, tuple[float, str, bool]] = {}
         """When a network was last known to exist, its name in the engine, and whether it was left to Docker."""
         self._described: dict[str, Mapping[str, Any]] = {}
-        """These networks as the engine has described them then, by their names there."""
+        """The engine's description of each network in `_found`, by its name in the engine."""
         self._drivers: dict[str, str] = {}
         """The drivers of networks by ID and name."""
 

@@ -26,8 +26,10 @@ _PRIVATE = "backup-job-"
 
 
 class VolumeBackups:
-    """`paused` is a file with the process groups that are paused during a copy: if this program ends meanwhile, its
-    next start continues them. Other files of jobs are beside it."""
+    """Backs up the volumes of processes.
+
+    `paused` is a file with the process groups that are paused during a copy: if this program ends meanwhile, its next
+    start continues them. Other files of jobs are beside it."""
 
     def __init__(self, paused: Path) -> None:
         self._paused = paused

@@ -65,7 +65,9 @@ class Tally:
 
 
 class Forecast:
-    """`state` is a copy that this object may change. now_ms: the time on the cluster clock. measured: the leader's
+    """Runs the control loop on a copy of the state.
+
+    `state` is a copy that this object may change. now_ms: the time on the cluster clock. measured: the leader's
     measurements, which are not changed."""
 
     def __init__(self, state: ClusterState, term: int, now_ms: int, measured: Measured | None = None) -> None:

@@ -123,7 +123,7 @@ def replace_secret(hosts: Hosts, _: ClusterTables, __: Change, command: c.Replac
 
 
 def remove(hosts: Hosts, tables: ClusterTables, change: Change, command: c.RemoveHost) -> Hosts:
-    """A host leaves for good. It must not have any nodes left."""
+    """Remove a host permanently. It must not have any nodes left."""
     known = hosts.known(command.id)
     there = [node.name for node in tables.nodes.present() if (node.host_id or hosts.founder) == command.id]
     if there:

@@ -317,7 +317,7 @@ def find_update_delay(state: Queries, service: str, now_ms: int | None = None) -
 
 
 def _fits_in_place(state: Queries, record: ServiceRecord, old: Tasks, at_once: int) -> bool:
-    """Check whether any node would take a new replica after so many of its old ones have stopped."""
+    """Check whether any node would have room for a new replica after `at_once` of its old ones have stopped."""
     room, held = state.room_for(record), state.held_by_node(record.name)
     for needs, counts in old.on(state.node_table().ready).per_needs_and_node(held.size):
         leaving = counts.clip(max=at_once)

@@ -24,7 +24,7 @@ class KeptChange(NamedTuple):
 
 
 class Rejection(NamedTuple):
-    """These services would get the versions back that `rollback` has taken from them."""
+    """Services that would return to the versions from which `rollback` took them."""
 
     rollback: Release
     services: tuple[str, ...]

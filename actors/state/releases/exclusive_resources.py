@@ -1,4 +1,5 @@
-"""Finds what two services of a stack cannot have at the same time. This only informs choices before the log."""
+"""Finds what two services of a stack cannot have at the same time. It is only used for decisions made before a command
+enters the log."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Applies a rollback that was chosen before the log. Nothing is chosen here: it is checked like any deployment."""
+"""Applies a rollback. Its target was chosen before it entered the log, so it is only checked, like a deployment."""
 
 from __future__ import annotations
 

@@ -18,8 +18,8 @@ class _Settings(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, f
 
 
 class Keep(_Settings, frozen=True, kw_only=True):
-    """How many backups are kept: the last ones, and the last one of each of so many hours, days, … Without any number,
-    all are kept."""
+    """How many backups are kept: the last ones, and the last one of each of the given number of hours, days, … Without
+    any number, all are kept."""
 
     last: Count = 0
     hourly: Count = 0

@@ -132,7 +132,8 @@ def _spec_of(service: Service, version: int) -> ServiceSpec:
 
 
 def _is_untouched(tables: ClusterTables, service: Service) -> bool:
-    """Check that a paused update has given no slot to its version for good, so that all starts have the older one."""
+    """Check that a paused update has given no slot to its version permanently, so that all starts have the older
+    one."""
     if not service.is_paused:
         return True
     if tables.replicas_of(service).of_version(service.template):

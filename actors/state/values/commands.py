@@ -1034,7 +1034,7 @@ class MoveHost(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
 
 
 class RemoveHost(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="remove-host"):
-    """A host leaves for good; refused while it has nodes."""
+    """Remove a host permanently. Refused while it has nodes."""
 
     id: str
 

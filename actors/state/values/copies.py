@@ -68,7 +68,7 @@ class Pool(msgspec.Struct, frozen=True, kw_only=True):
     converting: tuple[str, ...] = ()
     """The volumes that are entering or leaving the pool, while their replicas wait."""
     is_unused: bool = False
-    """These replicas have ended."""
+    """Whether the replicas that use the `converting` volumes have ended."""
     failure: str = ""
     """Why a conversion has failed. The next deployment tries again."""
     successor: str | None = None

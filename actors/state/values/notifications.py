@@ -1,5 +1,5 @@
-"""Who is notified of problems, which problems they were told of, and what they have not received yet. Only cluster 0
-has any of this."""
+"""Who is notified of problems, which problems were reported to them, and what they have not received yet. Only cluster
+0 has any of this."""
 
 from __future__ import annotations
 

@@ -338,7 +338,7 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     kept_image: str = ""
     """Without `image`: the image to pin, whatever its name means on the node."""
     awaits_lookup: bool = False
-    """Whether a new image may yet take the place of that one."""
+    """Whether a pending lookup may still replace `kept_image` with a newer image."""
     is_spare: bool = False
     """No replica is coming. The host only keeps the image for a failover, if it has time and room."""
     is_name_rejected: bool = False

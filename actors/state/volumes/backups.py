@@ -72,7 +72,7 @@ def _engine_with_data(tables: ClusterTables, name: str) -> str:
 
 
 def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Outcome:
-    """Record that an engine has finished a job, or has failed to."""
+    """Record that an engine's job has ended, successfully or not."""
     record = tables.backups.get(command.volume)
     if record is None or record.job is None or record.job.id != command.id:
         return Outcome(duplicate=True)

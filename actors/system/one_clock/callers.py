@@ -16,7 +16,7 @@ _GO_BETWEENS = (
     "http.cookiejar",
     "http.cookies",
 )
-"""These start threads and read clocks for whoever calls them."""
+"""Modules that start threads and read clocks on behalf of their callers."""
 
 
 @cache

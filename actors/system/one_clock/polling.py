@@ -1,8 +1,8 @@
 """Lets time pass while a program polls. Work takes no virtual time, so a loop without a sleep would stop the clock.
 
-Polling cannot be told from a long batch of work, so a loop has three phases. Its first rounds are free. Then, until
-they add up to a virtual second, its rounds take about as long as real ones, which is right for both. A loop that is
-still running then counts as polling: its pauses grow, so that a virtual hour takes seconds.
+Polling cannot be distinguished from a long batch of work, so a loop has three phases. Its first rounds are free. Then,
+until they add up to a virtual second, its rounds take about as long as real ones, which is right for both. A loop that
+is still running then counts as polling: its pauses grow, so that a virtual hour takes seconds.
 """
 
 from __future__ import annotations

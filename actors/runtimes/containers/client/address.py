@@ -23,7 +23,7 @@ _SSH = re.compile(r"ssh://(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d+)?/?", 
 
 
 class EngineAddress(msgspec.Struct, frozen=True, kw_only=True):
-    """`certs` is the directory with the certificates for TLS. Empty: the connection has no TLS."""
+    """The address of an engine. `certs` is the directory with its TLS certificates, or empty without TLS."""
 
     url: str
     certs: str = ""

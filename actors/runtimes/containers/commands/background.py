@@ -13,7 +13,8 @@ from .exit_codes import GONE, read_exit_code
 
 
 class BackgroundCommand:
-    """Its output comes through the engine's exec, which unlike a container's log has no limit."""
+    """A running command. Its output is read through the engine's exec, which has no size limit, unlike a container's
+    log."""
 
     def __init__(self, api: EngineApi, container: str, words: Sequence[str], variables: Mapping[str, str]) -> None:
         self.api, self.container = api, container

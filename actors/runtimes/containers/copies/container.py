@@ -39,7 +39,9 @@ _START = (
 
 
 class PoolContainer:
-    """Its socket is in `folder`. Without one, it only keeps the pools mounted and large enough."""
+    """The container of the pool program.
+
+    Its socket is in `folder`. Without a folder, it only keeps the pools mounted and large enough."""
 
     def __init__(self, api: EngineApi, home: str, folder: Path | None) -> None:
         self._api, self._home, self._folder = api, home, folder

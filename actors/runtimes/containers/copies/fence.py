@@ -26,8 +26,10 @@ _log = logging.getLogger("raftyard")
 
 
 class FenceProcess:
-    """`engine` is the socket of Docker, and `notes` the directory of the pools' notes. Nothing blocks or raises,
-    because the server closes the fence itself as long as it runs."""
+    """The process that runs the fence.
+
+    `engine` is the socket of Docker, and `notes` the directory of the pools' notes. Nothing blocks or raises, because
+    the server closes the fence itself as long as it runs."""
 
     def __init__(self, engine: str, home: str, notes: Path) -> None:
         self._engine, self._home, self._folder = engine, home, notes / FOLDER

@@ -20,7 +20,7 @@ class Notes(Protocol):
 
 
 class ContainerPools:
-    """See `RuntimePools`. `folder` is for the socket of their program."""
+    """Implements `RuntimePools` for Docker. `folder` holds the socket of the pool program."""
 
     def __init__(self, api: EngineApi, home: str, folder: Path, notes: Notes) -> None:
         self._notes = notes

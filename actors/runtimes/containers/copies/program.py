@@ -61,7 +61,7 @@ class PoolRequest(MirrorProgram):
 
 
 class PoolProgram:
-    """`folder` is for the socket. Methods raise EngineRefused and EngineAway."""
+    """A client of the pool program. `folder` is for the socket. Methods raise EngineRefused and EngineAway."""
 
     def __init__(self, api: EngineApi, home: str, folder: Path) -> None:
         self._api, self._folder = api, folder

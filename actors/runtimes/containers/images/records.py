@@ -76,7 +76,7 @@ class ImageRecords:
                 _write(self._names_file, changed if content is None else changed | {key: content})
 
     def forget_meanings(self, digests: frozenset[str]) -> None:
-        """These images have been removed."""
+        """Forget what is known about these images, which have been removed."""
         with self._lock:
             known = _read(self._names_file, dict[str, str], {})
             kept = {key: meant for key, meant in known.items() if _digest(key) not in digests}

@@ -42,7 +42,7 @@ def _name_project(row: Mapping[str, Any]) -> str:
 
 
 def label_stated_settings(network: Network) -> dict[str, str]:
-    """Return the label by which the settings of a file can later be told from the engine's defaults."""
+    """Return the label by which the settings of a file can later be distinguished from the engine's defaults."""
     stated = _list_stated(network)
     return {_STATED: " ".join(sorted(stated))} if stated else {}
 

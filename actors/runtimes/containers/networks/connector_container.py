@@ -127,7 +127,8 @@ class ConnectorContainer:
         self._is_given_up = True
 
     def check(self) -> None:
-        """Probe the connector and the firewall rules of the engine. It only answers once it has been told something."""
+        """Probe the connector and the firewall rules of the engine. The connector only answers once it has received its
+        first configuration."""
         if self._pulse is not None and self._written:
             self._pulse.check()
         if self._gateway:

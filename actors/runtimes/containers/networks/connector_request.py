@@ -28,7 +28,7 @@ LABEL = "raftyard.connector"
 FIRST_ID = 5_000_000
 """The VXLAN of the first network. Docker Swarm counts from 4096, and keeps some even after the machine has left it."""
 FOLDER = "/raftyard"
-"""Contains the program and what it is told."""
+"""Contains the program and its configuration."""
 ADDRESSES = "/data/addresses.json"
 """Where the connector stores the addresses of services, in a volume."""
 RANKS = f"{dirname(ADDRESSES)}/{RANKS_FILE}"

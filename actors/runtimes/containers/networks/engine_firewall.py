@@ -29,8 +29,10 @@ def is_masqueraded(gateway: str) -> bool | None:
 
 
 class EngineFirewall:
-    """Some engines are told to leave the firewall alone, so only rules that were there can be gone. For the next start
-    of this program, `file` stores during which life of the connector they were."""
+    """Watches the firewall rules of an engine.
+
+    Some engines are configured to leave the firewall alone, so rules only count as missing if they were seen before.
+    `file` stores in which run of the connector they were seen, for the next start of this program."""
 
     def __init__(self, file: Path) -> None:
         self.is_flushed = False

@@ -1,4 +1,4 @@
-"""The replicas of one engine, as its connector is told about them."""
+"""The replicas of one engine, in the form that its connector receives."""
 
 from __future__ import annotations
 

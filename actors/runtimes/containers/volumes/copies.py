@@ -37,7 +37,7 @@ _START_S, _POLL_S = 60.0, 0.5
 
 
 class VolumePrograms:
-    """`folder` is for their sockets."""
+    """Runs the programs that copy volumes. `folder` holds their sockets."""
 
     def __init__(self, api: EngineApi, home: str, folder: Path) -> None:
         self._api = api

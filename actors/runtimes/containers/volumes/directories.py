@@ -23,7 +23,7 @@ _REMEMBERED_S = 30.0
 
 
 class HostDirectories:
-    """`folder` is for the journals of copies."""
+    """Accesses the host's directories through helper containers. `folder` holds the journals of copies."""
 
     def __init__(self, api: EngineApi, home: str, folder: Path) -> None:
         self._api = api

@@ -19,7 +19,8 @@ _OPTION_WITH_WORD = re.compile(r"-[a-zA-Z]*[ug]|--user|--group|--interleave")
 """The value of such an option of a launcher can look like the program: `sudo -u postgres psql`."""
 _VARIABLE = re.compile(r"[A-Z_][A-Z0-9_]*")
 _CLIENT = re.compile(r"psql|pg_(?!ctl)\w+|\w+db|pgbench")
-"""Their arguments can look like a program: `pg_dump -c postgres` dumps the database with that name."""
+"""Matches database clients, whose arguments can look like a program: `pg_dump -c postgres` dumps the database with that
+name."""
 _WITHOUT_SERVING = frozenset("--version -V --help -? --describe-config --initialize --initialize-insecure".split())
 _ENTRYPOINTS = ("docker-entrypoint.sh", "entrypoint.sh")
 
