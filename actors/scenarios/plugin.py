@@ -300,6 +300,8 @@ def cluster(request: pytest.FixtureRequest, cluster_seed: int) -> Iterator[Any]:
     try:
         with Simulation(**options) as started:
             yield started
+            # The test has returned, so the warnings of the final checks would point into pytest.
+            started.warn = lambda text: request.node.warn(UserWarning(text))
     except ScenarioFailed as error:
         # If the test has already failed with this, it is not reported again.
         if str(request.node.stash.get(_FAILED_BY, None)) != str(error):

@@ -70,6 +70,17 @@ def test_a_promise_that_breaks_in_a_test_is_told_once_and_one_at_its_end_too(pyt
     assert ran.stdout.str().count("ERROR at teardown of test_ends") == 1
 
 
+def test_a_warning_of_the_final_checks_points_to_the_test(pytester: pytest.Pytester, folder: Path):
+    (folder / "test_mine.py").write_text(
+        "import pytest\n"
+        "@pytest.mark.parametrize('cluster', [{'nodes': 1, 'capacity': 1}], indirect=True)\n"
+        "def test_too_many(cluster):\n"
+        "    cluster.update({'web': {'image': 'nginx', 'replicas': 2}})\n"
+    )
+    ran = pytester.runpytest_inprocess("-W", "default")
+    ran.stdout.fnmatch_lines(["*test_mine.py:2: UserWarning: the update at * has failed: *"])
+
+
 def run(folder: Path, *words: str) -> str:
     ran = subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *words],
