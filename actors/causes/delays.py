@@ -139,7 +139,7 @@ class Preempted(Delay, frozen=True, kw_only=True):
 
 
 class WaitsForServices(Delay, frozen=True, kw_only=True):
-    """`circle` says that services wait for each other, and what to do."""
+    """Replicas wait for other services. `circle` says if these wait for each other, and what to do about it."""
 
     others: tuple[str, ...]
     circle: str = ""
@@ -202,8 +202,10 @@ class NoSuitableNode(Delay, frozen=True, kw_only=True):
 
 
 class NoRoom(Delay, frozen=True, kw_only=True):
-    """Only free slots are missing. `kept` of them are for restarts. A replica needs `size`, and the node with the most
-    has `widest`."""
+    """Replicas only wait for free slots.
+
+    Of the free slots, `kept` are reserved for restarts. A replica needs `size` slots, and no node has more than
+    `widest`."""
 
     pending: Pending
     free: int
@@ -361,7 +363,7 @@ class Monitoring(Delay, frozen=True, kw_only=True):
 
 
 class NoRoomForUpdate(Delay, frozen=True, kw_only=True):
-    """`summary` says what excludes the nodes."""
+    """No node has room for the replicas of an update. `summary` says what excludes the nodes."""
 
     summary: str
     starts_first: bool

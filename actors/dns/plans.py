@@ -34,7 +34,7 @@ class Entry(NamedTuple):
 
 
 class ZonePlan(NamedTuple):
-    """`names` and `addresses` are what the log should remember, as in DnsZone."""
+    """The plan for one zone. `names` and `addresses` are what the log should remember, as in DnsZone."""
 
     entries: tuple[Entry, ...]
     names: tuple[str, ...]

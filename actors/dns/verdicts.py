@@ -16,7 +16,7 @@ DOWN_AFTER_S = 7.5
 seconds have passed since the last good one."""
 BACK_AFTER_S = 60.0
 Verdict = Literal["ready", "failing", "down", "returning"]
-"""`failing` and `returning` are on the way between the other two, and change no record."""
+"""The state of a host. `failing` and `returning` are transitions between the other two, and change no record."""
 ANSWERING = ("ready", "returning")
 _PRECEDENCE: tuple[Verdict, ...] = ("returning", "ready", "failing", "down")
 

@@ -253,8 +253,10 @@ class Home:
         self._counts.pop(node, None)
 
     def note_led(self) -> None:
-        """There is a leader, so most members have read their storage. From now on, older copies of their files can be
-        detected. If the disk is full, the next leader is a new opportunity."""
+        """Record that the cluster has had a leader, which means that most members have read their storage.
+
+        From now on, older copies of their files can be detected. If the disk is full, this is tried again for the next
+        leader."""
         self.has_been_led = True
         self._count()
         if self._folder is not None and self._folder.counts != self._counts:

@@ -19,7 +19,7 @@ class PendingReads:
         """Confirmed, but not answered yet."""
 
     def add(self, ref: int, answer: Callable[[str | None], None]) -> None:
-        """`answer` receives None, or the reason why the read failed."""
+        """Register a read. `answer` receives None, or the reason why the read failed."""
         self._answers[ref] = answer
 
     def note(self, read: ReadReady | ReadFailed) -> None:

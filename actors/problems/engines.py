@@ -78,7 +78,8 @@ class EngineHealth(TypedDict):
     no_addresses: NotRequired[str]
     """Why services have no addresses here."""
     strays: NotRequired[list[StrayContainer]]
-    """Also of projects that are no stacks, because a host only knows the stacks of its own replicas."""
+    """Compose's stray containers. They include projects that are not stacks, because a host only knows the stacks of
+    its own replicas."""
     leftovers: NotRequired[list[Leftover]]
     """In the report for cluster 0: the replicas of clusters that do not run on its host."""
     listeners: NotRequired[list[Listeners]]

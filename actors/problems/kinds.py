@@ -23,7 +23,9 @@ MOST_CHARACTERS = 2_000
 
 
 class Kind(msgspec.Struct, frozen=True, kw_only=True):
-    """`sentence`, `reason` and `command` contain the names of facts in braces. In a command, they are quoted for the
+    """A kind of problem.
+
+    `sentence`, `reason` and `command` contain the names of facts in braces. In a command, they are quoted for the
     shell."""
 
     severity: Severity

@@ -13,7 +13,7 @@ from ..responses import ReplicaEnd, ReplicaView
 from .words import short_span
 
 RECENT_S = 3_600
-"""For this long, a replica that runs again still mentions its last failure."""
+"""How long the status of a replica that runs again still mentions its last failure."""
 _ENDS = {
     "crashing": "crashed",
     "restarting": "exited",

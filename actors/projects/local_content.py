@@ -41,7 +41,9 @@ class LocalFile(NamedTuple):
 
 
 class LocalContent(NamedTuple):
-    """`obstacle` says why a file or directory cannot be sent, as a predicate: `has more than 100 files`."""
+    """What was found at a path.
+
+    `obstacle` says why a file or directory cannot be sent, as a predicate: `has more than 100 files`."""
 
     kind: Literal["missing", "empty", "file", "directory", "special"]
     files: tuple[LocalFile, ...] = ()

@@ -36,7 +36,9 @@ MAX_REQUEST_BYTES = 1 << 20
 
 
 class Replaced(NamedTuple):
-    """`note` says what has become of the paths. `imports` are the local directories that have to be copied before the
+    """The result of replacing relative paths.
+
+    `note` says what has become of the paths. `imports` are the local directories that have to be copied before the
     stack is deployed, by the names of their volumes in the cluster."""
 
     note: str = ""

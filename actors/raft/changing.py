@@ -96,8 +96,10 @@ def leave_joint(raft: "Raft") -> None:
 
 
 def _objection(raft: "Raft") -> str:
-    """Only one change at a time, and none before an entry of the own term is committed. Otherwise, two majorities may
-    not overlap (§4.1, and Ongaro's correction of 2015)."""
+    """Say why the membership cannot change now, if it cannot.
+
+    There is only one change at a time, and none before the leader has committed an entry of its own term. Otherwise,
+    two majorities might not overlap (§4.1, and Ongaro's correction of 2015)."""
     if not raft.is_leader:
         return "no leader" if raft.leader is None else "not leader"
     if raft.transfer_target is not None:

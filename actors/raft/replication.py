@@ -189,7 +189,9 @@ def _send_entries(
 
 
 def _memberships_among(raft: "Raft", first: int, payloads: tuple[bytes, ...]) -> tuple[int, ...]:
-    """Only the last committed membership change is stored, so earlier ones have to be searched for. This only happens
+    """Return the indexes of the membership changes among these entries.
+
+    Only the last committed membership change is stored, so earlier ones have to be searched for. This only happens
     while a member catches up."""
     if first > raft.membership.index:
         return ()

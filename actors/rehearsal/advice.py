@@ -45,7 +45,7 @@ class Proposal(msgspec.Struct, frozen=True, kw_only=True):
     paused: tuple[str, ...] = ()
     """The services that its backups pause."""
     is_precaution: bool = False
-    """It backs up data that standbys or copies protect, or that no event has touched."""
+    """Whether it backs up data that standbys or copies protect, or that no event has touched."""
 
     @property
     def kinds(self) -> tuple[Kind, ...]:

@@ -42,7 +42,7 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     end: Ended | None = None
     """Why it has ended. None while the engine is being asked."""
     was_interrupted: bool = False
-    """It has not ended by itself, but because somebody stopped it, its engine or its machine."""
+    """Whether it has ended because somebody stopped it, its engine or its machine, and not by itself."""
     was_listed: bool = False
     """The engine had its container while this program was watching."""
     is_stopping: bool | None = None

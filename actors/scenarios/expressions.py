@@ -77,7 +77,8 @@ class Expression:
             """The names of nodes in the condition."""
             named = [(sort.removesuffix(" name"), name) for sort, found in names.items() for name in found]
             self.subjects = (*named, *_find_subjects(tree))
-            """The nodes, hosts, services, domains and volumes in the condition, each after its sort or function."""
+            """The nodes, hosts, services, domains and volumes in the condition, each as (its kind or function, its
+            name)."""
             used = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
             self.uses = tuple(name for name in (*_VALUES, *_QUESTIONS) if name in used)
             """The values and questions of the view that it needs."""
@@ -102,7 +103,7 @@ class Expression:
 
 
 def _compiled(tree: ast.Expression, values: tuple[str, ...]) -> Callable[..., Any]:
-    """A function of these values."""
+    """Compile a condition into a function whose parameters are `values`."""
     names = [ast.arg(arg=name) for name in values]
     body = _Guarded().visit(tree).body
     made = ast.Expression(
@@ -188,7 +189,7 @@ def _reads(node: ast.AST, bound: tuple[str, ...]) -> Iterator[tuple[ast.AST, tup
 
 
 def _consumed(node: ast.AST) -> list[ast.expr]:
-    """A generator is evaluated here. Elsewhere, only its existence would count, which is always true."""
+    """Return the children of a node in which a generator would be consumed. Anywhere else, it would just be true."""
     match node:
         case ast.Call():
             return node.args

@@ -23,7 +23,7 @@ Activity = Literal[
 ]  # fmt: skip
 """See `responses.MemberView`."""
 STARTS_MS = 60_000
-"""For this long, a database whose members all start is not expected to have a primary."""
+"""How long a database whose members are all starting is not expected to have a primary."""
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True):

@@ -28,7 +28,7 @@ SPARE_MIB = 64
 """Reserving leaves this much free, so that it never fills a disk itself."""
 _SLICE_MIB = 4
 _FILES_MIB = 8
-"""This part of the reserve is not for logs, so that a host can still change its routes."""
+"""The part of the reserve that logs may not use, so that a host can still change its routes."""
 _OVERHEAD = 64 << 10
 """What a file system may need for a new file besides its content."""
 _MAX_DEPTH = 4

@@ -134,7 +134,7 @@ class Live(System):
         tell_if_forked(self)
 
     def forked(self) -> None:
-        """This is a forked process, without the threads that run actors."""
+        """Note that this is a forked process, which lacks the threads that run actors."""
         self.is_forked = True
 
     def _thread(self, queue: SimpleQueue[Cell | None], name: str) -> Thread:

@@ -18,7 +18,7 @@ _OF_EVERY_MACHINE = ("/dev", "/proc", "/sys", "/run", "/var/run", "/etc/localtim
 
 
 class Gap(NamedTuple):
-    """`remedy` says what happens, or what to do, on a new server."""
+    """Something that no backup contains. `remedy` says what happens, or what to do, on a new server."""
 
     what: str
     remedy: str

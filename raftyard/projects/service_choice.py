@@ -14,7 +14,9 @@ from .ordering import add_dependencies
 
 
 class ServiceChoice(NamedTuple):
-    """Without `names`, all enabled services are deployed. `replicas` overrides the numbers in the files.
+    """Which services `up` deploys.
+
+    Without `names`, all enabled services are deployed. `replicas` overrides the numbers in the files.
     `removes_orphans`: services that have left the files are removed even if there are `names`."""
 
     names: tuple[str, ...] = ()

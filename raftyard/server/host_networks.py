@@ -39,7 +39,8 @@ from .wireguard_keys import key_pair
 
 _KEY_BYTES = 32
 _DEFAULT_RANGES = (Settings().stack_addresses, "10.128.0.0/10", "10.192.0.0/10", "172.24.0.0/13", "172.24.0.0/14")
-"""Without STACK_ADDRESSES, the first range that contains no host, and that this machine has no route to."""
+"""The candidates if STACK_ADDRESSES is not set. The first one is used that contains no host, and to which this machine
+has no route."""
 
 
 def connect_engines(
@@ -73,8 +74,10 @@ def network_key(file: Path) -> bytes:
 
 
 class HostNetworks:
-    """The `SharedAddresses` of the engine on one `machine`, which is empty for this one. `apis` are all engines of this
-    host by machine. Their keys are derived from the `secret`."""
+    """Implements `SharedAddresses` for the engine on one machine.
+
+    `machine` is empty for the local machine. `apis` are all engines of this host, by machine. Their keys are derived
+    from the `secret`."""
 
     def __init__(
         self,
@@ -114,8 +117,8 @@ class HostNetworks:
         return len(self._table.hosts.all) > 1 or len(self._apis) > 1
 
     def hear_serving(self, numbers: tuple[str, ...]) -> None:
-        """Record that the hosts with these numbers have healthy replicas. A leader here then waits longer for their
-        servers."""
+        """Record that the hosts with these numbers have healthy replicas. If the leader is on this host, it then waits
+        longer for their servers."""
         shares = self._table.hosts.networks.shares
         hosts = [share.host for share in shares if str(share.number) in numbers and not share.engine]
         self._table.hear_replicas(hosts, self._system.now_ns)

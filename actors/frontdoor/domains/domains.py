@@ -28,7 +28,7 @@ from ..base.questions import Answers
 
 ANSWER_S = 0.5
 BUSY_S = 10.0
-"""For this long after a change, a host that does not answer may be starting its web server."""
+"""How long after a change a host that does not answer may still be starting its web server."""
 
 
 class Domains(Part):

@@ -87,7 +87,8 @@ def _keep_credentials(backup: VolumeBackup, before: VolumeBackup | None) -> Volu
 
 
 def _stays_with(backup: VolumeBackup, keeper: ServiceSpec | None) -> bool:
-    """Only the service that has the settings knows their credentials. Without `before`, any user can have them."""
+    """Check whether backup settings stay with `keeper`, the service that has them now and alone knows their
+    credentials. Settings without a `before` command can belong to any service that uses the volume."""
     if keeper is None or backup.before or HIDDEN not in (backup.password, *backup.env.values()):
         return False
     return any(mount.source == backup.volume and not mount.read_only for mount in keeper.volumes)

@@ -69,7 +69,8 @@ class Notifications(Part):
 
     @handles(_Look)
     def look(self, _: _Look) -> None:
-        """Also without a leader. Until one has reported, there may be receivers, and this host may vote."""
+        """Check for problems to report. This also runs without a leader: until one has reported, this host has to
+        assume that there are receivers, and that it votes."""
         context, view = self._door.context, self._door.view
         context.after(LOOK_S, _Look())
         is_needed = view is None or (view.notifies and any(map(self._directory.is_here, view.voters)))
@@ -145,7 +146,7 @@ class Notifications(Part):
         return self._questions.ask_actors(actors, message, SECRETS_S).then(answered)
 
     def _change(self, command: commands.Command) -> None:
-        """Then send what waits."""
+        """Propose a change, and then send the notifications that are waiting."""
 
         def changed(answer: Promise) -> None:
             if answer.error is None:

@@ -20,7 +20,8 @@ MAX_EARLIER_VERSIONS = 2
 
 
 def secrets_of_services(state: ClusterState, services: Iterable[str]) -> tuple[str, ...]:
-    """List the secrets of these services, also of their earlier versions: the last output may predate a rollback."""
+    """List the secrets of these services and of their earlier versions, because the last output may predate a
+    rollback."""
     records = [record for name in services if (record := state.service(name)) is not None]
     earlier = [spec for record in records for spec in [*earlier_specs(record).values()][-MAX_EARLIER_VERSIONS:]]
     return secrets_of([*[record.spec for record in records], *earlier])

@@ -1,4 +1,4 @@
-"""Remembers what nodes report about an engine that does not respond, and for how long their replicas have not."""
+"""Tracks engines that do not respond, as reported by their nodes, and how long their replicas have been silent."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class _Outage:
     is_relapse: bool
     works_since_ns: int | None = None
     silent_since_ns: dict[int, int] = field(default_factory=dict)
-    """By task."""
+    """Since when each silent task has not answered, by task ID."""
 
 
 class EngineOutages:
@@ -30,7 +30,7 @@ class EngineOutages:
     def __init__(self) -> None:
         self._outages: dict[str, _Outage] = {}
         self._newest: dict[str, tuple[int, int]] = {}
-        """The incarnation and the change of each node's newest report that says how its engine is."""
+        """For each node, the incarnation and the change number of its newest report on the state of its engine."""
         self._ended_ns: dict[str, int] = {}
 
     @property
@@ -78,8 +78,10 @@ class EngineOutages:
         self._newest.pop(node, None)
 
     def follow_replicas(self, node: str, tasks: Tasks, now_ns: int, *, may_move: bool, has_sign: bool) -> None:
-        """Note which of a node's tasks do not answer. Their time only counts while they `may_move` to another host.
-        `has_sign`: other hosts hear from replicas there."""
+        """Record which of a node's tasks do not answer.
+
+        Silence only counts while the tasks `may_move` to another host. `has_sign` is whether other hosts still hear
+        from replicas on the node."""
         outage = self._outages[node]
         alive = {*outage.report.answering, *outage.report.unknown}
         counts = may_move and outage.works_since_ns is None and (outage.is_listed or not has_sign)

@@ -27,7 +27,7 @@ def describe_plan(state: ClusterState, plan: ServicePlan) -> str:
 
 
 def describe_reasons(of_plan: Iterable[reasons.Reason]) -> str:
-    """Say why the scheduler changes a service, which is "it"."""
+    """Say why the scheduler changes a service. The text refers to the service as "it"."""
     return "; ".join(map(_describe_reason, of_plan))
 
 

@@ -14,7 +14,7 @@ from ...state.values.releases import Version
 from .sides import Sides
 
 _VERSION_TAG = re.compile(r"(?:v|pg)?(\d{1,4}(?:\.\d{1,9}){0,4})(?:-|\Z)")
-"""`16`, `v1.2.3` or `16.4-alpine`. A longer first number is a date, or the ID of a commit."""
+"""Matches tags such as `16`, `v1.2.3` or `16.4-alpine`. A longer first number is a date, or the ID of a commit."""
 
 
 def list_program_dangers(sides: Sides) -> Iterator[Danger]:

@@ -31,7 +31,9 @@ class Former(NamedTuple):
 
 
 class Sides:
-    """`before` and `after` also have the services that stay as they are, which may share data or domains."""
+    """The services before and after a proposal.
+
+    `before` and `after` also have the services that stay as they are, which may share data or domains."""
 
     def __init__(self, state: ClusterState, proposal: Proposal) -> None:
         self.state, self.proposal, self.stack = state, proposal, proposal.stack

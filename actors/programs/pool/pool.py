@@ -18,7 +18,9 @@ from .trees import DATA, LABELS, Trees
 
 FILE = "pool.img"
 _OPTIONS = "noatime,nodiscard,flushoncommit,max_inline=0"
-"""Without `flushoncommit`, a snapshot could have a row but not the file that was written before it. That option could
+"""The mount options.
+
+Without `flushoncommit`, a snapshot could have a row but not the file that was written before it. That option could
 deadlock with inline extents."""
 _BUSY_S, _IDLE_S, _FAILED_S = 0.05, 0.25, 2.0
 _IDLE_TARGET_S = 1.0

@@ -140,7 +140,7 @@ class Side:
         self.piped = 0
         """The number of bytes in the pipe that wait like `unsent`."""
         self.has_ended = False
-        """It has closed its direction, so no more data will arrive."""
+        """Whether the peer has closed its direction, so that no more data will arrive."""
         self.passed = 0
         """The number of bytes received from this side."""
         self.streak = 0

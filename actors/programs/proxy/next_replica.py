@@ -26,12 +26,13 @@ class Pass(NamedTuple):
 
 
 Address = tuple[str, int, bool | Pass]
-"""Host, port, and whether it expects the PROXY protocol. For another host that has replicas: the pass."""
+"""The host and port of a replica, and whether it expects the PROXY protocol. If the address is another host's proxy,
+the third item is the `Pass` for it."""
 Connect = Callable[[Stream, bytes], None]
 """Finds another replica for a client and its request."""
 
 _AVOID_S = 2.0
-"""For this long, a replica that could not be reached is tried last."""
+"""How long a replica that could not be reached is tried last."""
 LEAVE_S = 10.0
 """How long a replica that will be stopped may take to finish its requests. Then it counts as done."""
 
@@ -110,7 +111,7 @@ class PortReplicas:
         self.preferred = [replica for replica in answering if replica.pass_ is None] or answering
 
     def choose(self, tried: tuple[Replica, ...] = ()) -> Replica | None:
-        """Choose the next replica that has not been tried, or None if all have. Silent ones only count if all are
+        """Choose the next replica that has not been tried, or return None. Silent replicas are only chosen if all are
         silent."""
         self._turn += 1
         if self.preferred and not tried:

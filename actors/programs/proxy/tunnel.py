@@ -35,7 +35,7 @@ class Tunnel:
         self.tls = tls
         self.fileno = tls.fileno
         self.is_broken = False
-        """It cannot carry another client: it has failed, or a frame is partly written."""
+        """Whether it can no longer carry another client, because it has failed or a frame is partly written."""
         self.has_sent_end = self.has_heard_end = False
         # The methods of an SSLSocket only delegate to this object, but that costs as much as encrypting a request.
         self._records: Any = getattr(tls, "_sslobj", tls)

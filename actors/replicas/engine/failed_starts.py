@@ -30,7 +30,8 @@ KEEPS_RUNNING = (
 
 
 class _FailedStart(msgspec.Struct, kw_only=True):
-    """It is ready once its health check passes or, without one, once it listens."""
+    """A replica that is still starting after its release has failed. It is ready once its health check passes or,
+    without one, once it listens."""
 
     replica: ObservedReplica
     check: Healthcheck | None

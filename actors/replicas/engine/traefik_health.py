@@ -32,10 +32,10 @@ class TraefikHealth:
         self._calls = calls
         self._refresh = refresh
         self._shown: dict[str, bool] = {}
-        """The health that running containers were last given. All attributes have IDs of containers."""
+        """The health that was last set for each running container, by container ID."""
         self._busy: set[str] = set()
         self._stops_ns: dict[str, int] = {}
-        """When the containers that wait for their stop will get it, at the latest."""
+        """The latest time at which each waiting container will be stopped, by container ID."""
 
     def listed(self, listing: Listing) -> None:
         """Show which replicas are ready for requests."""
@@ -48,7 +48,10 @@ class TraefikHealth:
                 self._show(replica, is_healthy=self._table.is_ready(replica.key))
 
     def may_stop(self, old: ObservedReplica) -> bool:
-        """Take a replica out of Traefik once that has another one of the service, and check whether this is over."""
+        """Check whether a replica may stop.
+
+        Once Traefik routes to another replica of the service, this takes the old one out of Traefik and waits for that
+        to take effect."""
         service, running = (old.key.cluster, old.service), self._table.running.values()
         others = [other for other in running if (other.key.cluster, other.service) == service]
         others = [other for other in others if is_behind_traefik(self._table.wanted[other.key])]

@@ -21,7 +21,7 @@ container some tenths of a second before its list does."""
 _SETTLED_S = 3.0
 """A list that was read this long after the last change is used again."""
 _KEPT_S = 120.0
-"""But not for longer than this, in case an event was lost."""
+"""The longest time for which a list is reused, in case an event was lost."""
 _ASKED_S = 7.9
 """Meanwhile, a short list is requested after this long without any answer, so that an engine that hangs is noticed."""
 _OF_COMMANDS = ("exec", "health_status")

@@ -18,7 +18,7 @@ _FAULTS = {"resolver": RESOLVER_SILENT, "firewall": RULES_GONE}
 
 
 class SimulatedConnector(SimulatedDaemon):
-    """`broken` counts the lasting faults of the `resolver` and of the `firewall`."""
+    """A simulated connector. `broken` counts the lasting faults of the `resolver` and of the `firewall`."""
 
     def __init__(self) -> None:
         super().__init__("the connector")

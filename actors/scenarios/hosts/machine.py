@@ -67,7 +67,7 @@ class _InstantIssuer:
     port = 0
 
     def retry(self, domains: Collection[str]) -> None:
-        """It has no pauses."""
+        """Do nothing, because simulated attempts have no pauses to skip."""
 
     def obtain(self, domains: Collection[str], known: Sequence[CertificateRecord], now_s: float) -> Obtained:
         missing = due(domains, known, "local", now_s)

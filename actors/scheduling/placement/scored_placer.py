@@ -29,7 +29,7 @@ KINDS_KEPT = 1_024
 """The number of kinds of reservations whose scores are cached, with 16 bytes for each node. Beyond it, the one that
 was unused longest is removed."""
 SERVICE = 1 << 32
-"""With `spread`, one task of the same service outweighs any number of others."""
+"""The weight of a task of the same service. With `spread`, one such task outweighs any number of others."""
 
 
 class Placed(msgspec.Struct, frozen=True, kw_only=True):

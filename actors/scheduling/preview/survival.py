@@ -39,8 +39,10 @@ class Loss(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Survival(msgspec.Struct, frozen=True, kw_only=True):
-    """`survivable` counts the `nodes` whose loss would leave no more replicas waiting. `losses` are the others, in
-    the order in which they joined. unknown: nodes beyond the maximum number of plans."""
+    """Which nodes the cluster can lose.
+
+    `survivable` counts the `nodes` whose loss would leave no more replicas waiting. `losses` are the others, in the
+    order in which they joined. unknown: nodes beyond the maximum number of plans."""
 
     made_at: int
     nodes: int

@@ -21,7 +21,9 @@ class ServiceCounts(NamedTuple):
 
 
 class ClusterCounts(TypedDict):
-    """`nodes` and `replicas` are by state. Replicas without a node that responds are `pending`."""
+    """The figures of a cluster.
+
+    `nodes` and `replicas` are by state. Replicas without a node that responds are `pending`."""
 
     nodes: dict[str, int]
     replicas: dict[str, int]

@@ -221,9 +221,11 @@ def _why_no_node(service: Service, tables: ClusterTables, *, is_recorded: bool) 
 
 
 class Explanation(msgspec.Struct, frozen=True, kw_only=True):
-    """`summary` counts nodes by the reason why they cannot take a replica. `nodes` contains the reason of each node, or
-    of the nodes that joined first. If replicas do not wait for a node, `summary` says what they wait for, and `nodes`
-    is empty."""
+    """Why the replicas of a service wait.
+
+    `summary` counts nodes by the reason why they cannot take a replica. `nodes` contains the reason of each node, or of
+    the nodes that joined first. If replicas do not wait for a node, `summary` says what they wait for, and `nodes` is
+    empty."""
 
     pending: Pending
     summary: str

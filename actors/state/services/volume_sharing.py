@@ -70,7 +70,7 @@ def withdraw_volumes(service: Service, names: tuple[str, ...]) -> None:
 
 
 def withdraw_forgotten_volumes(change: Change, service: Service, restored: ServiceSpec) -> None:
-    """Do the same for the volumes of a spec that is so old that nobody knows with whom it has shared them."""
+    """Like `withdraw_volumes`, for a spec so old that it is unknown which services shared its volumes."""
     known = _declarations(service)
     forgotten = [name for name in dict.fromkeys(written_volumes(restored, service.stack)) if name not in known]
     service.declared_volumes += tuple([DeclaredVolume(name=name, since_index=change.index) for name in forgotten])

@@ -1,4 +1,4 @@
-"""Says who gets the clients of a domain or proxied port that both a leaving service and its successor have."""
+"""Decides which service gets the clients when a leaving service and its successor share a domain or proxied port."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def _serves_domain(
 
 
 def _with_new_guards(domain: Domain, claimants: Sequence[Claimant]) -> Domain:
-    """Apply the guards in the file at once, even if its release never works."""
+    """Give a domain the password and the allowed addresses from the new file at once, even if that release fails."""
     for claimant in claimants:
         if not claimant.is_leaving and (new := _find_domain(claimant.spec, domain)) is not None:
             return replace(domain, password=new.password or domain.password, allow=new.allow or domain.allow)

@@ -16,7 +16,7 @@ from .known_stacks import recall_stack
 
 
 def complete_spec(tables: ClusterTables, name: str, spec: ServiceSpec, *, keeps_replicas: bool) -> ServiceSpec:
-    """Add what the service of this name keeps. Call it only once, because the result no longer says what to drop."""
+    """Add a service's kept settings to a new spec. Call this only once: the result no longer says which to drop."""
     if tables.rules < Rules.TIES_ARE_KEPT:
         return without_stated_defaults(spec)
     service = tables.services.find(name)
@@ -28,7 +28,7 @@ def complete_spec(tables: ClusterTables, name: str, spec: ServiceSpec, *, keeps_
 
 
 def complete_stack(tables: ClusterTables, command: PutStack) -> PutStack:
-    """Do the same for all services of a deployment."""
+    """Add the kept settings to the specs of all services of a deployment."""
     if tables.rules < Rules.TIES_ARE_KEPT:
         specs = {name: without_stated_defaults(spec) for name, spec in command.services}
     else:

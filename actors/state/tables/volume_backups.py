@@ -62,7 +62,7 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_missing: bool = False
     """Whether that engine has lost the volume."""
     must_list: bool = False
-    """`snapshots` may be out of date."""
+    """Whether `snapshots` may be out of date."""
     identity: str = ""
     """The identity of a directory, once its engine has seen it."""
     restore_failed_ms: int = 0

@@ -328,7 +328,8 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     attempt: int = 0
     """See `Service`. Earlier refusals of the image say nothing about a new attempt."""
     has_docker_networks: bool = False
-    """This is not part of the `spec`, because all versions of all services of a stack have the same networks."""
+    """Whether its stack has Docker's networks. This is not in the `spec`, because all versions of all services of a
+    stack have the same networks."""
     must_reopen_ports: bool = False
     """Whether listening is `required` for the ports that an earlier version had open."""
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()

@@ -44,8 +44,9 @@ def _list_paths(service: Service, volume: str) -> Iterator[AnonymousPath]:
 
 
 def bring_empty_volumes(tables: ClusterTables, volume: str, engine: str) -> None:
-    """The data of a volume is now on this engine. Let its services create their anonymous volumes there, if these were
-    empty at the last backup. Nothing is deleted where they were."""
+    """Let services create their anonymous volumes on the engine that now has the data of `volume`.
+
+    This only applies if they were empty at the last backup. Nothing is deleted on the former engine."""
     if volume not in tables.backups or not tables.backups[volume].empty:
         return
     group = connected(tables, volume)

@@ -22,7 +22,9 @@ _LABEL = "raftyard.links"
 
 
 class AccessChecks:
-    """`folder` contains the permissions, which are read for every check, so that changes need no restart."""
+    """Checks what containers may access.
+
+    `folder` contains the permissions, which are read for every check, so that changes need no restart."""
 
     def __init__(self, api: EngineApi, home: str, folder: Path, policy: Policy) -> None:
         self._api = api

@@ -46,7 +46,7 @@ def _fails_with(client: Any, id: str, reason: str) -> bool:
 
 
 def _containers(client: Any) -> Any:
-    """Only Podman's own list works without the files."""
+    """List the containers through Podman's own API, the only one that works when their files are gone."""
     answer = client.get(f"{client.base_url}/v4.0.0/libpod/containers/json?all=true", timeout=TIMEOUT_S)
     answer.raise_for_status()
     return answer.json()

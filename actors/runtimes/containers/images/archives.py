@@ -97,7 +97,7 @@ class ImageReader(_Archive):
         self._put(b"")
 
     def write(self, data: bytes) -> None:
-        """There is only one round, which has begun."""
+        """Do nothing, because an image is sent in a single round, which has already begun."""
 
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
         try:

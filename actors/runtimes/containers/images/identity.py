@@ -13,7 +13,7 @@ from .names import normalized_platform
 
 
 class ImageIdentity(msgspec.Struct, frozen=True, kw_only=True):
-    """Only `reference` is known outside of stacks that are like Compose's."""
+    """The names and digests of an image. Only `reference` is known outside of stacks that are like Compose's."""
 
     reference: str = ""
     """The pinned name, which always means this image."""

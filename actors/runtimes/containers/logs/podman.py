@@ -27,7 +27,7 @@ _SAME_WRITE_NS = 1_000_000
 
 
 class PodmanLogs:
-    """Only if the engine runs on this machine, and its files can be read here."""
+    """Reads Podman's log files. This only works if the engine runs on this machine, and the files are readable."""
 
     def __init__(self, api: EngineApi) -> None:
         self._api = api

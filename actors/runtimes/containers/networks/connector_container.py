@@ -72,7 +72,7 @@ class ConnectorReport(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ConnectorContainer:
-    """It outlives this program, which finds it by its name."""
+    """The container of the connector. It outlives this program, which finds it again by its name."""
 
     def __init__(self, api: EngineApi, home: str, folder: Path) -> None:
         self.ports: set[str] = set()
@@ -205,7 +205,7 @@ class ConnectorContainer:
             self._last_lines = {life: read_last_line(client, self._name) or self._last_lines.get(life, "")}
 
     def leave(self, network: str) -> None:
-        """Otherwise, the engine would not remove the network."""
+        """Disconnect from a network, so that the engine can remove it."""
         self.ports.discard(network)
         self._try("disconnect_container_from_network", self._name, network, force=True)
 

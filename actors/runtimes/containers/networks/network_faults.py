@@ -12,7 +12,7 @@ RULES_GONE = "the firewall rules of its container engine are gone"
 
 
 class NetworkFaults:
-    """`send` gets each fault whenever it is reported, and its end once."""
+    """Reports the faults of networks. `send` gets each fault whenever it is reported, and its end once."""
 
     def __init__(self) -> None:
         self.send: Callable[[ProbeResult], None] = lambda _: None

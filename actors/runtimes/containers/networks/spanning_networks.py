@@ -172,7 +172,7 @@ class SpanningNetworks:
         return {NAMES: msgspec.json.encode(told).decode()}
 
     def leave(self, name: str) -> None:
-        """Otherwise, the engine would not remove the network."""
+        """Disconnect the connector from a network, so that the engine can remove it."""
         with self._lock:
             self._places.local.pop(name, None)
             if self._joined.pop(name, None) is None and self.addresses is None:
@@ -258,7 +258,9 @@ class SpanningNetworks:
             self._lock.release()
 
     def _repeat(self, *, is_due: bool) -> None:
-        """Only the health and the ranks of the replicas, the other hosts, and rarely the MTU may have changed."""
+        """Update the connector for an unchanged list of containers.
+
+        Only the health and the ranks of the replicas, the other hosts, and rarely the MTU may have changed."""
         before = self._replicas, self._network_ranks
         self._set_replicas({id: replica | {"healthy": True} for id, replica in self._replicas.items()})
         if self._follow_hosts() or (self._replicas, self._network_ranks) != before or is_due:
@@ -441,7 +443,7 @@ class SpanningNetworks:
         return _blocked(silent, self.addresses, has_user_chain=self.api.has_user_chain) if silent else ""
 
     def _follow_hosts(self) -> bool:
-        """There may be other hosts by now. Returns whether anything has changed."""
+        """Catch up with changes of the other hosts, and return whether there were any."""
         assert self.addresses is not None
         before = dict(self._joined)
         for name, known in before.items():
