@@ -88,7 +88,7 @@ REVERTED_FIXES: dict[str, Mutant] = {
         "select_runs", "if not _runs_once(job) or", "if True or", found_in(23),
     ),
     "lets a plain rollback switch to stale data unasked": (
-        "needs_confirm", "if not proposal.is_rollback:", 'if proposal.action != "numbered-rollback":', found_in(163),
+        "needs_confirm", "if not proposal.is_rollback:", 'if proposal.action != "numbered-rollback":', found_in(188),
     ),
     "lets a rollback repeat a removed job unasked": (
         "list_program_dangers", "if spec.is_job and", "if False and", found_in(71),
