@@ -38,8 +38,12 @@ def with_https(
     *,
     plain_http: bool,
 ) -> WSGIApplication:
-    """Wrap `app`. `certificate` is the server's, in DER, and `proof_keys` returns the keys of all valid tokens
-    (certificate_proof.key_of). plain_http: whether other machines may send requests without encryption."""
+    """Wrap `app` so that it refuses unencrypted requests from other machines, and answers requests for the certificate
+    proof.
+
+    `certificate` is the server's certificate in DER. `proof_keys` returns the keys of all valid tokens
+    (certificate_proof.key_of). With `plain_http`, other machines may send requests without encryption.
+    """
 
     def checked(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         path = environ.get("PATH_INFO", "").rstrip("/")

@@ -36,9 +36,12 @@ class Page(NamedTuple):
 
 
 class LogLines(NamedTuple):
-    """Lines as schemas.LogLine, ordered by time; the number of replicas that were asked; for each task the time of its
-    last line, from which another query can continue; and whether nothing was left out. The other fields are as in
-    schemas.LogMetadata."""
+    """A page of log output.
+
+    `lines` are schemas.LogLine objects, ordered by time. `replicas` is the number of replicas that were queried.
+    `after` maps each task to the time of its last line, from which another query can continue. `is_complete` is true if
+    nothing was left out. The other fields are as in schemas.LogMetadata.
+    """
 
     lines: list[Answer]
     replicas: int
@@ -63,7 +66,7 @@ class HostMetrics(NamedTuple):
     """What a host knows without asking others."""
 
     clusters: list[Answer]
-    """responses.ClusterMetrics"""
+    """The metrics of each cluster, as responses.ClusterMetrics."""
     disk: tuple[int, int] | None
     """The size of the data directory and the free space on its disk, in bytes. None if nothing is stored."""
 
@@ -92,7 +95,7 @@ class EventLog(Protocol):
 
     @property
     def last_seq(self) -> int:
-        """The newest event, or 0 before the first."""
+        """The `seq` of the newest event, or 0 if there is none yet."""
 
     def since(self, seq: int = 0) -> Sequence[Event]:
         """The stored events after `seq`, oldest first."""
@@ -156,7 +159,8 @@ class Clusters(Protocol):
         """Whether cluster 0 has a leader. Responds quickly and never raises."""
 
     def event_log(self, cluster: str | None) -> EventLog:
-        """The events of all clusters. `cluster` is only checked to exist: `NotFound`."""
+        """Return the event log, which all clusters share. `cluster` does not filter it, but `NotFound` is raised if
+        that cluster does not exist."""
 
     def times(self) -> Answer:
         """`{"started_at", "now_ns"}`: the time from which the times of events are counted, and the current time."""

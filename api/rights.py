@@ -1,4 +1,4 @@
-"""What each operation needs: one table, which is checked before a request reaches an actor.
+"""The rights that each operation requires, in one table that is checked before a request reaches an actor.
 
 The rows of operations.py state their own needs, so only the resources in app.py are listed here. What is not in the
 table is refused to everybody but administrators.
@@ -53,14 +53,14 @@ SERVER_RIGHTS: Mapping[str, Need] = {
     "POST /clusters/{cluster}/service": "admin",
     "GET /clusters/{cluster}/tasks/{task}/logs": "read",
 }
-"""On the port of the server, by method and route. HEAD is a GET."""
+"""The rights required on the server's port, by method and route. HEAD counts as GET."""
 
 NODE_RIGHTS: Mapping[str, Need] = {
     **_of_rows(NODE_ROWS),
     "GET /openapi.json": "nothing",
     "POST /service": "admin",
 }
-"""On the ports of nodes."""
+"""The rights required on the ports of nodes."""
 
 
 class Rights:
@@ -71,7 +71,8 @@ class Rights:
         self._clusters = clusters
 
     def process_resource(self, req: Request, resp: Response, resource: object, params: dict[str, Any]) -> None:
-        """Raises NoRight. Methods that the resource does not have are refused later, for everybody."""
+        """Raise NoRight if the caller lacks the required right. Methods that the resource does not support are not
+        checked here; they are refused later, for all callers."""
         method = "GET" if req.method == "HEAD" else req.method
         if not hasattr(resource, f"on_{method.lower()}"):
             return

@@ -128,7 +128,7 @@ class RequestLine(msgspec.Struct, kw_only=True):
     time: str
     """When it ended, in UTC."""
     name: str
-    """Its replica, or else its service."""
+    """The name of the replica that handled the request, or else of its service."""
     text: str
     """The fields from `visitor` to `size_bytes` in one line."""
     visitor: str
@@ -145,9 +145,9 @@ class RequestLine(msgspec.Struct, kw_only=True):
     service: str | None
     replica: str | None
     host: str | None
-    """The host that has received it."""
+    """The host that received the request."""
     forwarded_to: str | None
-    """The host of its replica, if only that is known."""
+    """The host that the request was forwarded to, if the replica itself is not known."""
 
 
 class RequestList(msgspec.Struct, kw_only=True):

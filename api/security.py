@@ -56,10 +56,10 @@ class UnsafeAddress(ValueError):
 class Guard:
     """Checks every request on every port before it is processed.
 
-    `host` is the address that the server listens on. Any other than this machine's own requires a `token`, or raises
-    UnsafeAddress. `allowed_hosts` are additional names for the Host header (`raftyard.example`), and
+    `host` is the address that the server listens on. Unless it is a loopback address, a `token` is required, or
+    UnsafeAddress is raised. `allowed_hosts` are additional names for the Host header (`raftyard.example`), and
     `allowed_origins` are web pages that may make changes (`https://raftyard.example`). `token` permits everything, and
-    `tokens` what their rights say.
+    each of the named `tokens` permits what its rights allow.
     """
 
     def __init__(
@@ -106,7 +106,8 @@ class Guard:
         return guarded
 
     def check(self, environ: WSGIEnvironment) -> None:
-        """Raise Misdirected, Forbidden, Unauthorized or Unavailable, or accept the request, and add its Caller."""
+        """Check a request, and add its Caller to `environ`. Raises Misdirected, Forbidden, Unauthorized or Unavailable
+        if the request is refused."""
         host = environ.get("HTTP_HOST", "")
         self._check_host(host)
         if environ["REQUEST_METHOD"] not in SAFE_METHODS:
@@ -195,7 +196,7 @@ def _is_ip_address(name: str) -> bool:
 
 
 def refusal(problem: Problem, environ: WSGIEnvironment, start_response: Any) -> Iterable[bytes]:
-    """The response for a request that no resource receives."""
+    """Send the error response for a request that is refused before it reaches a resource."""
     body = problem_body(problem, environ.get("PATH_INFO", ""))
     start_response(status_line(problem.status), [*problem_headers(problem), ("Content-Length", str(len(body)))])
     return [] if environ["REQUEST_METHOD"] == "HEAD" else [body]

@@ -138,7 +138,7 @@ class Server:
         self._end(max(0.0, deadline - time.monotonic()))
 
     def _wait_for_answers(self, within_s: float) -> float:
-        """Wait until all connections are closed, or at most until the returned time."""
+        """Wait up to `within_s` seconds for all connections to close. Returns the deadline of this wait."""
         deadline = time.monotonic() + within_s
         while self._open_channels() and time.monotonic() < deadline:
             time.sleep(POLL_INTERVAL_S)
@@ -235,15 +235,16 @@ class _Listener(TcpWSGIServer):  # type: ignore[misc]
                 self.loop.check(channel)
 
     def add_task(self, task: Channel) -> None:
-        """Queue a request for a thread. The loop first does everything else, because another thread cannot run Python
-        code before the loop waits."""
+        """Queue a request for a worker thread. On the loop's thread, this is postponed until the loop has done its
+        other work, because another thread cannot run Python code until the loop waits anyway."""
         if self.loop.is_current:
             self.loop.call(lambda: self.task_dispatcher.add_task(task))
         else:
             self.task_dispatcher.add_task(task)
 
     def pull_trigger(self) -> None:
-        """Waitress wakes the loop after each response. Our connections only wake it when needed (Loop.check)."""
+        """Do nothing. Waitress calls this to wake the loop after each response, but our connections only wake it when
+        needed (Loop.check)."""
 
     def drain(self) -> None:
         """Accept connections that the system has already established, stop listening, and let all of them finish."""
@@ -310,12 +311,14 @@ def _detect_lost_clients(listener: socket.socket) -> None:
 
 
 def _most_connections() -> int:
-    """The limit on open files, minus the other files of the process. More clients wait until a connection closes."""
+    """Return the connection limit: the limit on open files, minus a reserve for the process's other files. Further
+    clients wait until a connection closes."""
     return max(16, min(MAX_CONNECTIONS, open_file_limit() - OTHER_FILES))
 
 
 def _settings() -> dict[str, Any]:
-    """Arguments as for `waitress.serve`. Those for its threads, its loop and its timeout would have no effect here."""
+    """Return the settings for waitress, named as the arguments of `waitress.serve`. Its settings for threads, the loop
+    and the timeout would have no effect here."""
     return {
         "listen": "127.0.0.1:0",
         "ident": None,

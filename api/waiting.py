@@ -1,6 +1,7 @@
-"""`?wait=5m`: a request makes its change, and is answered when the cluster's verdict on it is final.
+"""Implements `?wait=5m`: a request makes its change, and is answered when the cluster's verdict on the change is final.
 
-The cluster waits in turns. Between them, the request occupies a thread for a moment, and its token is checked.
+The wait is split into turns, each of which is one question to the cluster. Between turns, the request occupies a thread
+for a moment, and its token is checked again.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from .interface import ANSWER_S, Answer, Clusters
 
 TURN_S = 10.0
 MAX_OVERTIME_S = 20.0
-"""How much longer a turn may take, for its last pause and its last question."""
+"""How far a turn may exceed TURN_S, to allow for its last pause and its last question."""
 
 Question = m.DescribeRollout | m.DescribeRemoval | m.DescribeDrains
 _QUESTIONS = (m.DescribeRollout, m.DescribeRemoval, m.DescribeDrains)
@@ -44,8 +45,11 @@ def can_wait_for(message_class: object) -> bool:
 
 
 def send_and_wait(clusters: Clusters, cluster: str, message: Any, wait_s: float, caller: Caller) -> Answer:
-    """Return the answer to a change with its `verdict`, or the verdict for a question. Raises a Problem unless it
-    has succeeded. That contains the answer to the `change`, if one was made."""
+    """Send a change or a question, and wait for the verdict. For a change, returns its answer with the `verdict` added;
+    for a question, returns the verdict.
+
+    Raises a Problem unless the verdict is success. If a change was made, the Problem contains its answer as `change`.
+    """
     if isinstance(message, _QUESTIONS):
         return _await_success(clusters, cluster, message, wait_s, caller)
     _await_leader(clusters, cluster, wait_s, caller)
@@ -65,14 +69,16 @@ def send_and_wait(clusters: Clusters, cluster: str, message: Any, wait_s: float,
 
 
 def _await_leader(clusters: Clusters, cluster: str, wait_s: float, caller: Caller) -> None:
-    """Sit out an election before a change, which is only sent once. Any leader can tell that a service is unknown."""
+    """Wait until the cluster has a leader, because the change that follows is only sent once. The probe asks about a
+    service that does not exist, which any leader can answer."""
     question = m.DescribeRollout(services=versions_in([{"name": "?", "version": 0}]))
     with suppress(Conflict, Unavailable):  # The change itself says why it is not possible.
         _await_verdict(clusters, cluster, question, min(wait_s, MAX_ELECTION_S), caller)
 
 
 def _question_about(change: Any, answer: Answer) -> Question | None:
-    """Return None if nothing follows from the change. An answer lacks versions if its subject is already gone."""
+    """Return the question that asks for the verdict on a change, or None if there is nothing to wait for. `answer`
+    lacks versions if the service or stack is already gone."""
     match change:
         case m.RemoveService(service=service):
             return m.DescribeRemoval(service=service)
@@ -103,7 +109,8 @@ def _await_success(clusters: Clusters, cluster: str, question: Question, wait_s:
 
 
 def _await_verdict(clusters: Clusters, cluster: str, question: Question, wait_s: float, caller: Caller) -> Any:
-    """Return the last verdict, or None. This reads no clock, so that every pass asks the same questions."""
+    """Ask for the verdict until it is final or `wait_s` has passed. Returns the last verdict, or None if there was
+    none. This reads no clock, so that every pass of the request asks the same questions."""
     verdict, waited_s = None, 0.0
     while True:
         turn = m.DescribeVerdict(question=question, timeout_s=wait_s, turn_s=TURN_S, waited_s=waited_s)
@@ -128,7 +135,7 @@ def _check_token(caller: Caller) -> None:
 
 
 def _describe_question(cluster: str, question: Question, wait_s: float) -> str:
-    """Write the request that waits for the same verdict, and changes nothing."""
+    """Describe, for a hint, the HTTP request that waits for the same verdict without changing anything."""
     place, wait = f"/clusters/{cluster}", f"wait={max(wait_s, 60):.0f}s"
     match question:
         case m.DescribeDrains(nodes=nodes):

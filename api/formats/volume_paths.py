@@ -1,4 +1,5 @@
-"""The name of a directory as a volume is its path, whose slashes clients encode: `/volumes/%2Fsrv%2Fdb/move`.
+"""Routes requests for volumes that are directories. Such a volume is named by its path, with the slashes encoded by the
+client: `/volumes/%2Fsrv%2Fdb/move`.
 
 WSGI decodes a path before it is routed, so the name is taken from the original one.
 """
@@ -15,7 +16,8 @@ _DIRECTORY = re.compile(r"/volumes/(%2[Ff][^/?]*)([^?]*)")
 
 
 class VolumePaths:
-    """Falcon middleware. A name may also be encoded twice, which works through proxies that decode slashes."""
+    """Falcon middleware that keeps a volume's name in one path segment. A name may also be encoded twice, so that it
+    survives proxies that decode slashes."""
 
     def process_request(self, req: Request, resp: Response) -> None:
         if "/volumes/" in req.path:

@@ -1,4 +1,5 @@
-"""A connection to a port. It ends when the port closes. Waiting requests and continuing responses occupy no thread.
+"""A client's connection to a port, which ends when the port closes. Waiting requests and streaming responses occupy no
+thread.
 
 If the body of a response is a `Stream`, the thread that handled the request writes the headers and returns to the
 pool. The source of the stream then writes to the connection until it ends. Waitress itself assigns a thread to each
@@ -28,7 +29,7 @@ __all__ = ["Channel", "Task", "with_streams"]
 
 STREAM = "raftyard.stream"
 MOST_UNSENT = 64 << 10
-"""A client with this many unread bytes of earlier responses gets no further response yet."""
+"""While a client has more than this many unread bytes of earlier responses, its next request has to wait."""
 DETAILS = {413: "the body has more than 1 MiB", 431: "the headers have more than 32 KiB"}
 HINTS = {
     413: "a body may have 1 MiB at most",
@@ -37,7 +38,8 @@ HINTS = {
 
 
 def with_streams(app: WSGIApplication) -> WSGIApplication:
-    """Wrap `app` so that a Stream in its response is left for the connection."""
+    """Wrap `app` so that a response body that is a Stream is stored in the environ, where the connection picks it
+    up."""
 
     def laid_aside(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         body = app(environ, start_response)
@@ -134,8 +136,8 @@ class Channel(HTTPChannel):  # type: ignore[misc]
     is_last = False
     """Whether the response is complete with the data that is being written."""
     _last = b""
-    """The end of a response, usually all of it. It is sent once this connection is ready for the next request, which
-    may arrive before `send` returns."""
+    """The held-back end of a response, which is usually the whole response. It is only sent once this connection is
+    ready for the next request, because that request may arrive before `send` returns."""
 
     def service(self) -> None:
         with self.outbuf_lock:
@@ -160,7 +162,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
         self._send_last()
 
     def check(self) -> None:
-        """Let the loop know if this connection waits for something new."""
+        """Notify the event loop if this connection now waits for an event that the loop is not watching."""
         self.server.loop.check(self)
 
     def write_soon(self, data: Any) -> int:
@@ -184,7 +186,8 @@ class Channel(HTTPChannel):  # type: ignore[misc]
                     self._send_now(last)
 
     def _send_now(self, data: Any) -> None:
-        """Buffer only what the client does not take yet. Waitress would also keep the last 16 MiB that were sent."""
+        """Send data at once, and buffer only what the socket does not accept yet. Waitress's own method would also keep
+        the last 16 MiB that were sent."""
         if self.connected and not self.total_outbufs_len and isinstance(data, bytes):
             self.current_outbuf_count = self.adj.outbuf_high_watermark  # The rest gets a new buffer.
             self.last_activity = time()
@@ -199,7 +202,7 @@ class Channel(HTTPChannel):  # type: ignore[misc]
         return self._stream is None and not self.requests and self.request is None and not self.total_outbufs_len
 
     def waits_for_client(self) -> bool:
-        """Whether the client has to continue: by sending a request, or by reading what it was sent."""
+        """Whether the connection is waiting for the client to send a request, or to read what it was sent."""
         if self._stream is not None:
             return bool(self.total_outbufs_len)
         return self.is_full or not self.requests

@@ -37,8 +37,8 @@ class Settling(Protocol):
 
 
 class Deferred(BaseException):
-    """Ends the processing of a request because `answer` takes time. At `deadline` (monotonic), the request is
-    processed again in any case.
+    """Suspends the processing of a request because `answer` has not arrived yet. At `deadline` (monotonic), the request
+    is processed again in any case.
 
     This is not an Exception, so that no handler in the app treats it as an error.
     """
@@ -49,7 +49,8 @@ class Deferred(BaseException):
         self.deadline = deadline
 
     def when_ready(self, go_on: Callable[[], object]) -> Callable[[], None]:
-        """Call `go_on` once there is an answer. The returned function calls it earlier."""
+        """Call `go_on` once the answer has arrived. Returns a function that calls `go_on` without waiting; either way,
+        it is only called once."""
         is_first = threading.Lock()
 
         def once() -> None:
@@ -106,14 +107,15 @@ def is_served() -> bool:
 
 
 def wait_for(ask: Callable[[], Settling], within_s: float) -> Settling:
-    """The completed answer to `ask`, which each request asks only once. Raises TimeoutError and whatever `ask`
-    raises."""
+    """Call `ask`, wait for its answer, and return the answer. Later passes of the same request reuse it instead of
+    asking again. Raises TimeoutError and whatever `ask` raises."""
     passes: Passes = _thread.passes
     return passes.wait_for(ask, within_s)
 
 
 def same_caller(find: Callable[[], T]) -> T:
-    """What `find` returned in the first pass of this request, which may have made the token of its sender invalid."""
+    """Identify the sender of this request with `find`, and reuse the result in later passes, because the first pass may
+    have invalidated the sender's token."""
     passes: Passes | None = getattr(_thread, "passes", None)
     if passes is None:
         return find()
@@ -124,7 +126,8 @@ def same_caller(find: Callable[[], T]) -> T:
 
 @contextmanager
 def without_deferring() -> Iterator[None]:
-    """Make questions wait in their thread. This is for blocks that hold a lock."""
+    """Within this block, wait for answers in the current thread instead of deferring the request. This is for code that
+    holds a lock."""
     passes: Passes | None = getattr(_thread, "passes", None)
     if passes is None:
         yield

@@ -33,7 +33,8 @@ class ServerCertificate(NamedTuple):
 
 
 class EncryptedSocket:
-    """The part of a socket that connections use, for an accepted one on which a client begins with TLS.
+    """Wraps an accepted socket whose client has started TLS. It implements only the socket methods that connections
+    use.
 
     It never blocks. OpenSSL allows only one thread at a time, while responses are written by several.
     """
@@ -44,8 +45,9 @@ class EncryptedSocket:
         self._lock = Lock()
 
     def recv(self, size: int, flags: int = 0) -> bytes:
-        """What the client has sent, and all of it that is decrypted: the system reports only what is not. With flags,
-        it is not decrypted, which is enough to see whether there is any."""
+        """Read and decrypt data from the client. All data that is already decrypted is returned, even beyond `size`,
+        because the operating system only reports data that is still in the socket. With `flags`, the raw bytes are
+        returned, which is enough to see whether any have arrived."""
         if flags:
             return socket.socket.recv(self._tls, size, flags)
         with self._lock:
@@ -69,7 +71,8 @@ class EncryptedSocket:
                 _translate(error)
 
     def close(self) -> None:
-        """Tell the client that nothing is missing, as far as it still listens, and close the connection."""
+        """Send the TLS shutdown alert if the client is still listening, so that it knows that no data is missing. Then
+        close the connection."""
         with self._lock:
             with suppress(OSError, ValueError):
                 self._tls.unwrap()
@@ -77,18 +80,19 @@ class EncryptedSocket:
 
 
 def _translate(error: ssl.SSLError) -> NoReturn:
-    """Raise what an ordinary socket would. A client that rejects the certificate just disconnects."""
+    """Raise the exception that a plain socket would raise in place of a TLS error. A client that rejects the
+    certificate is treated as disconnected."""
     if isinstance(error, ssl.SSLWantReadError | ssl.SSLWantWriteError):
         raise BlockingIOError(errno.EWOULDBLOCK, "not yet") from None
     raise ConnectionResetError(errno.ECONNRESET, str(error)) from None
 
 
 class _Incomplete(Exception):
-    """What has arrived contains no data yet."""
+    """The bytes that have arrived so far contain no application data yet."""
 
 
 class _Task(Task):
-    """Tells the application how the request has come."""
+    """Tells the application whether the request was encrypted, or came unencrypted from another machine."""
 
     def get_environment(self) -> WSGIEnvironment:
         environ: WSGIEnvironment = super().get_environment()
@@ -105,7 +109,7 @@ class EncryptableChannel(Channel):
     socket: Any
     is_encrypted = False
     is_local = False
-    """Whether the client is on this machine, at whichever of its addresses."""
+    """Whether the client is on this machine, whichever of the machine's addresses it uses."""
     _has_begun = False
 
     def handle_read(self) -> None:

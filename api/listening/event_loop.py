@@ -21,9 +21,10 @@ from typing import Any
 from waitress import wasyncore  # type: ignore[import-untyped]
 
 CHECK_ALL_S = 1.0
-"""How often all connections are asked what they wait for, because waitress marks idle ones to be closed."""
+"""How often the loop asks all connections which events they wait for. This is needed because waitress only marks idle
+connections to be closed."""
 RESTING_CHECK_S = 30.0
-"""How often that check runs while there are only listening ports, and no connections."""
+"""Replaces CHECK_ALL_S while there are only listening ports, and no connections."""
 
 
 class Loop(dict[int, Any]):
@@ -68,7 +69,8 @@ class Loop(dict[int, Any]):
             self._wakeup.send()
 
     def check(self, thing: Any) -> None:
-        """Check whether `thing` now waits for something else. Any thread may call this."""
+        """Start to watch any additional events that `thing`, a port or a connection, now waits for. Any thread may call
+        this."""
         if _needs(thing) & ~self._watched.get(thing._fileno, 0):
             self.call(lambda: self._add_needs(thing))
 
@@ -142,8 +144,8 @@ class Loop(dict[int, Any]):
 
 
 class _Wakeup:
-    """Ends the wait of the loop. Safe for threads that outlive it: the sockets are closed by then, and their numbers
-    may be reused."""
+    """Wakes the event loop from another thread. Threads may safely use it after the loop has ended, when the sockets
+    are closed and their file descriptors may have been reused."""
 
     def __init__(self) -> None:
         self.receiver, self._sender = socket.socketpair()

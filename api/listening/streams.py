@@ -1,4 +1,4 @@
-"""Responses that continue: data is written when something happens, and no thread is occupied in the meantime."""
+"""Streaming responses: data is written when something happens, and no thread is occupied in the meantime."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ class Line(Protocol):
 
 
 class Stream:
-    """A WSGI body to which our server passes a Line. Other servers iterate over it, in a thread of its own.
+    """A streaming WSGI body. Our server passes it a Line to write to; other servers iterate over it, which occupies a
+    thread.
 
     The server calls `attach` once, after the headers. Later it calls `closed` when the client has disconnected, or
     `stop` when the port closes; the stream should then end soon.

@@ -22,8 +22,8 @@ class Task(Protocol):
 
 
 class Pool:
-    """Has the interface of waitress' pool, but wakes the thread that was used last: its data is still in the caches of
-    the processor."""
+    """A thread pool with the same interface as waitress's. It wakes the most recently used thread, whose data is still
+    in the processor's caches."""
 
     def __init__(self) -> None:
         self._lock = Lock()
@@ -67,7 +67,7 @@ class Pool:
                 log.exception("a request failed")
 
     def _next(self, wakeup: Lock) -> Task | None:
-        """Wait for a request, or for the end."""
+        """Wait for the next request and return it. Returns None when the pool shuts down."""
         while True:
             with self._lock:
                 if self._is_ending:

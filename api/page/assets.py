@@ -13,5 +13,5 @@ TYPES = {
 
 
 def assets(folder: Path = Path(__file__).parent) -> dict[str, Path]:
-    """Each of them by its path below the folder, such as `nodes/yard.js`."""
+    """Return the dashboard's files, keyed by their paths relative to `folder`, such as `nodes/yard.js`."""
     return {file.relative_to(folder).as_posix(): file for file in sorted(folder.rglob("*")) if file.suffix in TYPES}

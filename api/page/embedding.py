@@ -17,7 +17,8 @@ from .assets import assets
 # Whatever the file contains, it cannot load anything from elsewhere.
 POLICY = "default-src 'none'; script-src 'unsafe-inline' data:; style-src 'unsafe-inline'; img-src data:"
 Message = tuple[int, int, str, str, str]
-"""The times of sending and receiving (ns), the nodes from which and to which it was sent, and its kind."""
+"""A recorded message: the times at which it was sent and received (ns), the sending node, the receiving node, and its
+kind."""
 
 
 def recorded_page(
@@ -71,5 +72,5 @@ def _data_url(content_type: str, text: str) -> str:
 
 
 def _in_script(text: str) -> str:
-    """Escape text in a script element, where only the end tag has a meaning: hiding `<` is sufficient."""
+    """Escape JSON for use in a script element. Only the end tag is special there, so escaping `<` is enough."""
     return text.replace("<", "\\u003c")

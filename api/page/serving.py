@@ -72,7 +72,8 @@ def page_files(
 
 
 class PageFile:
-    """A file, and the permissions of a page in it. It is read when it is first requested."""
+    """A file of the dashboard, with the content security policy to send with it. The file is read when it is first
+    requested."""
 
     def __init__(self, file: Path, settings: bytes, policy: str) -> None:
         self._file = file

@@ -47,8 +47,8 @@ class EventFilter(NamedTuple):
 
 
 class Dropped(NamedTuple):
-    """Events that the log no longer contains, from the first to the last `seq`. `to` is missing if the program has
-    restarted since then, and its log counts from 1 again."""
+    """A range of events that the log no longer contains, from the first to the last `seq`. `last` (`to` in JSON) is
+    None if the program has restarted since then, so that its log counts from 1 again."""
 
     first: int
     last: int | None
@@ -104,7 +104,8 @@ def as_json(batch: Batch, times: Answer) -> bytes:
 
 
 def as_sse(batch: Batch) -> bytes:
-    """The events as Server-Sent Events. A gap is an event of its own, after which the client resumes at its end."""
+    """Encode a batch as Server-Sent Events. A gap becomes an `events-dropped` event, whose ID makes the client resume
+    at the end of the gap."""
     blocks = [b"id: %d\ndata: %s\n\n" % (event.seq, event.line()) for event in batch.events]
     if batch.dropped is not None:
         end = batch.dropped.last or 0
@@ -136,7 +137,7 @@ class Watchers:
         self._said: dict[tuple[int, EventFilter], tuple[Batch, bytes]] = {}
 
     def check_room(self) -> None:
-        """Raises Unavailable if there are too many."""
+        """Raise Unavailable if the maximum number of clients is already waiting."""
         if len(self._watching) >= MAX_WATCHERS:
             raise Unavailable(f"{MAX_WATCHERS} clients already wait for events", "close some of them", retry_after_s=5)
 
@@ -157,7 +158,8 @@ class Watchers:
         self._woken.set()
 
     def read(self, since: int, wanted: EventFilter) -> tuple[Batch, bytes]:
-        """New events, also as Server-Sent Events. Called by clients during a round."""
+        """Return the events after `since`, both as a batch and encoded as Server-Sent Events. Watchers call this during
+        a round."""
         key = (since, wanted)
         if key not in self._said:
             batch = read(self._log_of_all(), since, wanted, BATCH)
@@ -235,7 +237,7 @@ class Watcher(Stream):
         self._watchers.wake()
 
     def turn(self) -> float | None:
-        """Send new events. Returns the latest time of the next call, or None if there will be none."""
+        """Send new events. Returns the time by which this must be called again, or None if the watcher is finished."""
         raise NotImplementedError
 
 

@@ -58,7 +58,8 @@ class EventsResource(Resource):
 
 
 def _last_event_id(req: Request) -> int | None:
-    """The position of a client that reconnects, which is newer than ?since= in its URL."""
+    """Return the position of a reconnecting client from its Last-Event-ID header, which is more recent than the ?since=
+    in its URL."""
     text = req.get_header("Last-Event-ID")
     if not text:
         return None

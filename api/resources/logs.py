@@ -113,7 +113,8 @@ class _Reading:
         return self._format.encode(page)
 
     def fail(self, problem: Problem) -> bytes:
-        """End the response, unless a followed log is only unavailable for a moment."""
+        """Handle a failed request for a page, and return the bytes to send. The response ends, unless a followed log is
+        only temporarily unavailable."""
         if self.query.step == "continue":
             return self.break_off(problem.detail)
         self.is_over = problem.retry_after_s is None
@@ -141,8 +142,8 @@ class LogStream(Watcher):
         self._found: LogLines | Problem | None = None
 
     def __iter__(self) -> Iterator[bytes]:
-        """Yield the output for another web server. Such a server does not say how much its client has read, so its own
-        thread requests the pages of the existing lines."""
+        """Yield the output when running under another web server. Such a server does not report how much its client has
+        read, so the pages of existing lines are requested from the server's own thread, as it iterates."""
         reading = self._reading
         first, self._unsent = self._unsent, b""
         try:
@@ -158,7 +159,7 @@ class LogStream(Watcher):
             yield from super().__iter__()
 
     def closed(self) -> None:
-        """Let the engines close the logs that nobody will read any more."""
+        """Handle the client's disconnection, and let the engines close the logs that nobody will read any more."""
         super().closed()
         reading = self._reading
         if not reading.is_over and reading.query.step == "continue":
@@ -188,6 +189,6 @@ class LogStream(Watcher):
         return now + ANSWER_S if self._is_asking else self._due
 
     def _answered(self, found: LogLines | Problem) -> None:
-        """Called on any thread."""
+        """Store the page or the error that has arrived, and wake the watchers' thread. May be called on any thread."""
         self._found = found
         self._watchers.wake()

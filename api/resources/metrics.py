@@ -170,7 +170,7 @@ def _gauge(name: str, text: str, labels: Sequence[str], samples: Samples) -> cor
 
 
 def _counter(name: str, text: str, labels: Sequence[str], samples: Samples) -> core.Metric:
-    """The library adds `_total` to the name."""
+    """Build a counter. prometheus-client appends `_total` to its name."""
     return _filled(core.CounterMetricFamily(f"raftyard_{name}", text, labels=labels), samples)
 
 

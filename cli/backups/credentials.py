@@ -13,7 +13,7 @@ from ..errors import Invalid
 
 
 def given_password(*, reads_stdin: bool) -> str:
-    """Return the password from standard input or the environment, or an empty one."""
+    """Return the password from standard input or RESTIC_PASSWORD, or an empty string if there is none."""
     return (sys.stdin.read() if reads_stdin else os.environ.get("RESTIC_PASSWORD", "")).strip()
 
 
@@ -24,7 +24,8 @@ def ask_password(*, is_new: bool = False) -> str:
 
 
 def storage_variables(repository: str) -> dict[str, str]:
-    """Select credentials such as AWS_ACCESS_KEY_ID from the environment, unless the repository has no use for any."""
+    """Collect storage credentials such as AWS_ACCESS_KEY_ID from the environment. Local and SFTP repositories need
+    none."""
     if repository.startswith(("/", "sftp:")):
         return {}
     return {name: os.environ[name] for name in VARIABLES if os.environ.get(name)}

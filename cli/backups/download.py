@@ -78,7 +78,7 @@ def _select_backup(backups: list[Stored], id: str | None) -> Stored:
 
 
 def decode_archive(text: str) -> ClusterArchive:
-    """Raises Failed."""
+    """Decode a cluster backup from its JSON text. Raises Failed if it is unreadable or needs a newer Raftyard."""
     try:
         version = msgspec.json.decode(text, type=_Version)
         if version.format > FORMAT or version.rules > RULES:

@@ -44,8 +44,8 @@ if TYPE_CHECKING:
     from raftyard.actors.storage.encryption import Cipher
 
 FORMAT = 3
-"""The format of the backup file. Newer ones are rejected. Format 1 identified members only by their names. Format 3 is
-for clusters on several hosts, and all others still have format 2."""
+"""The format of the backup file. Newer formats are rejected. Format 1 identified members only by their names. Format 3
+is written for clusters on several hosts; other clusters still use format 2."""
 ENCRYPTED_FORMAT = 4
 """The logs are compressed and encrypted."""
 
@@ -55,7 +55,8 @@ class CannotCopy(Failed):
 
 
 class _Contents(msgspec.Struct, frozen=True, kw_only=True):
-    """contents.json: what a backup contains. The log of a cluster is in NUMBER.log, with its position in the list."""
+    """The file contents.json, which describes a backup. The log of each cluster is in NUMBER.log, where NUMBER is the
+    cluster's position in `clusters`."""
 
     format: int
     raftyard: str
@@ -64,9 +65,10 @@ class _Contents(msgspec.Struct, frozen=True, kw_only=True):
     key: str = ""
     """The ID of the key with which the logs are encrypted."""
     had_hosts: bool = False
-    """With a key: whether the clusters were on several hosts. Without one, the format says so."""
+    """Whether the clusters were on several hosts. Only encrypted backups need this field; in the others, `format`
+    tells."""
     is_https_only: bool = False
-    """Whether other machines had to use HTTPS. False in files of versions without it."""
+    """Whether other machines had to use HTTPS. False in backups from versions that did not have this setting."""
 
 
 class _Format(msgspec.Struct, frozen=True, kw_only=True):
@@ -126,7 +128,8 @@ def _copy_hosts(host: HostsFile, folder: Path) -> list[Copy]:
 
 
 def read_cluster(folder: ClusterFolder, notes: list[str], cipher: Cipher | None) -> Copy:
-    """The cluster and its most up-to-date log. Storage that could not be read is added to `notes`."""
+    """Read a cluster's folder, and return the cluster with its most up-to-date log. For each node whose storage cannot
+    be read, a note is appended to `notes`."""
     home = folder.read()
     if home.id:
         raise StorageBroken(
@@ -164,9 +167,11 @@ def read_cluster(folder: ClusterFolder, notes: list[str], cipher: Cipher | None)
 
 
 def up_to_date(log: Restored) -> tuple[int, int, bool]:
-    """The order of logs (§3.6.1): by the term of the last entry, then by its index.
+    """Return the sort key that orders logs by how up to date they are (§3.6.1): by the term of the last entry, then by
+    its index.
 
-    If all logs of a new cluster are empty, only the first voters' logs contain their names.
+    In a new cluster, all logs may be empty. The tie then goes to a log that names the voters, as only the logs of the
+    first voters do.
     """
     last_term = log.terms[-1] if log.terms else log.base_term
     return (last_term, log.first_index + len(log.terms) - 1, bool(log.membership.voters))
@@ -273,7 +278,8 @@ def _read(file: Path, cipher: Cipher | None = None) -> tuple[_Contents, list[Cop
 
 
 def _put_back(folder: ClusterFolder, home: HomeFile, log: Restored) -> None:
-    """Write the log for every member, under the member's own ID. Members that did not take part start without data."""
+    """Write the restored log for every member, under the member's own ID. Nodes that are not in the log's membership
+    start without data."""
     members = {name_of(member): member for member in _membership(log).members}
     for node in home.made:
         make_folder(folder.path, 0o700)

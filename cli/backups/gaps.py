@@ -1,4 +1,4 @@
-"""Names what services need and no backup contains."""
+"""Lists what services need but no backup contains."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ class Gap(NamedTuple):
 
 
 def list_gaps(states: Mapping[str, ClusterState], local_images: Collection[str]) -> list[Gap]:
-    """List each image, volume and directory once. `local_images` may be in no registry, even if they have a digest."""
+    """List each image, volume and directory that no backup contains, without duplicates. `local_images` are images that
+    may be in no registry, even if they have a digest."""
     gaps = []
     for cluster, state in states.items():
         for service in state.service_table():
@@ -39,7 +40,7 @@ def list_gaps(states: Mapping[str, ClusterState], local_images: Collection[str])
 
 
 def start_without_backup(cluster: str, state: ClusterState, volume: str) -> str:
-    """Say how services continue that wait for a volume without a backup."""
+    """Tell the user how to start the services that wait for a volume that has no backup."""
     command = command_line("volume", "use", volume, state.nodes()[0].name, "--accept-loss", cluster=cluster)
     return f"put its data back if you have a copy; then, or to start empty, run: {command}"
 

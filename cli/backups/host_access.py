@@ -1,4 +1,4 @@
-"""Gives restored services on their new host what they had on their former ones: permissions, and ties to it."""
+"""Gives restored services the permissions and host ties that they had on their former hosts, now for the new host."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ _IDENTITIES = ("node.name", "node.id", "node.hostname", "node.ip")
 
 
 def tie_to_new_host(state: ClusterState) -> None:
-    """Let ties, takeovers, and constraints that select particular machines, select the remaining nodes."""
+    """Point ties, takeovers, and constraints that select particular machines at the nodes that remain after the
+    restore."""
     names = tuple([node.name for node in state.nodes()])
     stacks = state.networking_table()
     for stack, networking in stacks.items():
@@ -53,8 +54,8 @@ def _selects_machine(rule: str) -> bool:
 def find_former_permissions(
     cluster_key: str, original: ClusterState, restored: ClusterState, settings: dict[str, str]
 ) -> Iterator[Need]:
-    """Find what stacks may use again. Each former host had its own file of permissions, so a service that has run is
-    the proof that it had them. One that was refused gets none."""
+    """Yield the permissions that the restored stacks get back. Each former host had its own file of permissions, so the
+    only proof that a service had its permissions is that it has run. A service that was refused gets none."""
     allowed = load(Path(os.devnull), settings)
     policy = Policy(
         mounts=allowed.allow_mounts, privileged=allowed.allow_privileged, engine_socket=allowed.allow_engine_socket
@@ -74,8 +75,8 @@ def _has_run(state: ClusterState, service: Service) -> bool:
 
 
 def _means_the_same(permission: Permission, state: ClusterState) -> bool:
-    """Whether a permission means the same on this machine. A link here may lead anywhere, and for a missing file the
-    engine would create an empty directory."""
+    """Check whether a permission grants the same access on this machine. A symbolic link here may point anywhere, and
+    in place of a missing file the engine would create an empty directory."""
     if permission.kind == "privilege" or permission.name.removeprefix("/var") in SOCKETS:
         return True
     is_awaited = any(contains(name, permission.name) for name in state.volume_table().places)

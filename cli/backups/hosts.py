@@ -1,7 +1,7 @@
 """Backups of clusters on several hosts. No host has all data, so the leaders copy the state of their clusters.
 
-A restore founds the clusters again in a single process. It keeps the state, but none of the hosts: they have other keys
-and tokens, so former hosts that still run cannot take part.
+A restore recreates the clusters in a single process. It keeps the state, but none of the hosts. The restored clusters
+have new keys and tokens, so former hosts that are still running cannot take part.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ Copy = tuple[HomeFile, Restored]
 
 
 def copy_clusters(client: HttpClient) -> list[Copy]:
-    """All clusters of a server, each with everything that was acknowledged before. Raises RaftyardError."""
+    """Copy all clusters of a server. Each copy includes every change that was acknowledged before this call. Raises
+    RaftyardError."""
     listed = [cluster["id"] for cluster in client.ask_server("GET", "clusters", limit=PAGE)["results"]]
 
     def read_part(cluster: str, version: int, offset: int) -> Answer:
@@ -91,8 +92,11 @@ class Replay:
 
 
 def in_one_process(copies: Sequence[Copy], prepare: Callable[[str, ClusterState], None] | None = None) -> list[Copy]:
-    """Convert clusters on several hosts to data for a single process, with the nodes of one host each. `prepare`
-    changes each cluster for a single new machine, on which all data is awaited."""
+    """Convert multi-host clusters to the data for a single process. Each cluster keeps the nodes of one host.
+
+    If `prepare` is given, the clusters are restored on a single new machine, where services have to wait for all their
+    data. It is called with the ID and the state of each cluster, to adapt the state to that machine.
+    """
     replays = {home.spec.cluster: Replay(log) for home, log in copies}
     first = replays["0"].state
     ports = {host.id: int(host.api.rpartition(":")[2]) for host in first.hosts.all}
@@ -136,7 +140,8 @@ def in_one_process(copies: Sequence[Copy], prepare: Callable[[str, ClusterState]
 
 
 def _nested_in(parent: str, replay: Replay) -> dict[str, ClusterSpec]:
-    """The services that are clusters, with a node for each replica. Replicas on lost nodes are replaced first."""
+    """Return the specs of the nested clusters that run as services of `parent`, with a node for each replica. Replicas
+    on lost nodes are replaced first."""
     state = replay.state
     while state.nested() and (plan := plan_repair(state)) is not None:
         made_at = state.applied_index
@@ -154,8 +159,12 @@ def _nested_in(parent: str, replay: Replay) -> dict[str, ClusterSpec]:
 
 
 def _free_port(port: int, base: int, taken: dict[int, None]) -> int:
-    """Nodes of different hosts can have the same port. On a single host, one of them moves up by a hundred.
-    `taken` contains the distances from the program's port, which the restored nodes keep."""
+    """Choose the port of a restored node. Nodes of different hosts can have the same port; on a single host, a port
+    that is taken moves up by a hundred.
+
+    `taken` contains the offsets from the server's port, `base`, that restored nodes already use. The offset of the
+    result is added to it.
+    """
     while port - base in taken:
         port += PORTS_A_CLUSTER
     taken[port - base] = None

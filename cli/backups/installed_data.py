@@ -19,8 +19,11 @@ def is_installed_data(folder: Path) -> bool:
 
 
 def settings_for(data: Path | None, *, must_exist: bool = True) -> Settings:
-    """The settings for a command with this --data. If the data must exist, but no server has its data in this
-    directory, the command is about the installed server, and `.env` belongs to a project. Raises SettingError."""
+    """Load the settings for a command that was given this --data. Raises SettingError.
+
+    If the data must exist, but none is specified and the current directory is not a server's, the command applies to
+    the installed server. The `.env` in the current directory then belongs to a project, and is ignored.
+    """
     is_named = data is not None or os.environ.get("DATA_DIR") or is_server_folder(Path(), os.environ)
     if must_exist and not is_named and is_installed_data(DATA):
         own, data = load(Path(os.devnull)), DATA
@@ -34,7 +37,8 @@ def settings_for(data: Path | None, *, must_exist: bool = True) -> Settings:
 
 
 def become_owner_of(folder: Path) -> None:
-    """Continue as the user of the installed server if this is its data, so that it can use the files written here."""
+    """If root is working on the installed server's data, switch to the user who owns it, so that the server can use the
+    files that this command writes."""
     if user_id() == 0 and is_installed_data(folder) and folder.exists():
         found = folder.stat()
         os.setgroups([])

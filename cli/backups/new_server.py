@@ -37,7 +37,8 @@ ROOT_FILE = "certificates-root.pem"
 
 
 def check_is_empty() -> None:
-    """Raise Failed unless a server is installed here that has nothing to lose."""
+    """Raise Failed unless a server is installed on this machine, and has no services or other hosts that a restore
+    would lose."""
     if not UNIT.exists():
         raise Failed("no server is installed here; run `raftyard install` first, or specify a directory with --data")
     check_machine("restore --from REPOSITORY")
@@ -103,7 +104,8 @@ def fill_directory(archive: ClusterArchive, copies: list[Copy], permissions: lis
 
 
 def _unpack_settings(archive: ClusterArchive, folder: Path) -> dict[str, str]:
-    """Return the settings, and write the file that they name into this folder."""
+    """Return the settings in the archive. If it has a root certificate, write that into `folder`, and point
+    CERTIFICATES_ROOT at the file."""
     if not archive.certificates_root:
         return dict(archive.settings)
     replace_file(folder / ROOT_FILE, archive.certificates_root.encode(), mode=PUBLIC)

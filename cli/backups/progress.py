@@ -28,7 +28,8 @@ PROBLEM_S = 30.0
 
 @interruptible("no longer waiting; the server continues the restore, as `raftyard status` shows")
 def follow_recovery(states: Mapping[str, ClusterState], *, is_trial: bool) -> None:
-    """Raises Failed if something is not back."""
+    """Report the progress of the installed server until its volumes are restored and its services run. Raises Failed if
+    a volume or a service does not come back."""
     client = installed_client(TIMEOUT_S)
     client.sit_out_elections(TIMEOUT_S)
     try:
@@ -49,7 +50,8 @@ def follow_recovery(states: Mapping[str, ClusterState], *, is_trial: bool) -> No
 
 
 def _follow_volume(client: Client, state: ClusterState, volume: str) -> bool:
-    """Return whether the volume was restored. One that fails does not stop the others."""
+    """Wait for the restore of a volume, and return whether it succeeded. A failure is printed instead of raised, so
+    that the other volumes are still followed."""
     path = f"volumes/{quote(volume, safe='')}"
     try:
         follow_list(client, path)
@@ -73,7 +75,8 @@ def _follow_volume(client: Client, state: ClusterState, volume: str) -> bool:
 
 
 def _wait_for_services(client: Client) -> bool:
-    """Return whether all services run. A database may do so without its standbys, which need more servers."""
+    """Wait for the services to run, and return whether all of them do. A database counts as running without its
+    standbys, which need more servers."""
     active_s = time.monotonic()
     for services, health in poll(lambda: (client.services(), ask_health(client)), START_S, max_pause_s=1.0):
         starting = [service["name"] for service in services if service["running"] < service["placed"]]

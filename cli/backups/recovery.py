@@ -58,7 +58,8 @@ class _Cluster:
         return max([up_to_date(log)[1] for log in self.logs.values()], default=0)
 
     def go_on_alone(self, host: HostsFile) -> None:
-        """From the next entry on, the nodes on this host are the only members."""
+        """Append log entries that make the nodes on this host the only members, and give that log to each of these
+        nodes."""
         best = max(self.logs.values(), key=up_to_date)
         members = {node: log.member or node for node, log in self.logs.items()}
         known = membership_before(best.membership, best.first_index, best.payloads).members

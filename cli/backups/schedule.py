@@ -21,7 +21,7 @@ from .hosts import Replay, copy_clusters
 
 
 def manage_backups(action: str, to: str, schedule: str, *, reads_stdin: bool) -> None:
-    """Carry out the option with this name. Raises Failed."""
+    """Carry out the option that `action` names: `to`, `now`, `show` or `stop`. Raises Failed."""
     try:
         client = connect(None, None)
         if action == "stop":

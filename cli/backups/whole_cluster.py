@@ -89,7 +89,7 @@ def prepare_copies(
 
 
 def list_permissions(archive: ClusterArchive, copies: list[Copy]) -> list[Need]:
-    """List what the stacks of these prepared copies may use on the new server."""
+    """List the permissions that the stacks in these prepared copies get on the new server."""
     originals = {state.cluster: Replay(as_copy(state)[1]).state for state in archive.states}
     needs: list[Need] = []
     for home, log in copies:
@@ -119,7 +119,8 @@ def _confirm(*, is_trial: bool, is_sure: bool) -> None:
 
 
 def _allow_repository(settings: dict[str, str], repository: str) -> dict[str, str]:
-    """Allow a repository in a directory, which may be mounted elsewhere than before."""
+    """If the repository is a directory, add it to ALLOW_MOUNTS, because it may be mounted at a different path than
+    before."""
     allowed = [path for path in settings.get("ALLOW_MOUNTS", "").split(os.pathsep) if path]
     if not repository.startswith("/") or any(contains(path, repository) for path in allowed):
         return settings

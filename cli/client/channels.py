@@ -1,7 +1,7 @@
-"""A channel to a replica, as the client of the server sees it: the input and output of this command.
+"""The client's side of a channel, which carries input to and output from a command or port of a replica.
 
-One request waits for output while others send input. Both have positions, so a request whose answer was lost is
-repeated, and nothing is lost or doubled.
+One request waits for output while others send input. Requests state their position in the input or the output, so a
+request whose answer was lost can be repeated without losing or duplicating data.
 """
 
 from __future__ import annotations
@@ -20,13 +20,14 @@ from raftyard.api.client import Client
 WAIT_S = 20.0
 """How long a request waits for output."""
 PATIENCE_S = 30.0
-"""How long a server can be unreachable."""
+"""How long requests are retried while the server is unreachable."""
 MOST_SENT = 1 << 19
-"""The number of bytes in one request, which the server limits to 1 MiB of JSON."""
+"""The maximum number of input bytes in one request. The server limits a request to 1 MiB of JSON."""
 
 
 class Channel:
-    """Can be used by several threads, but its input only by one of them, and so can its output."""
+    """A connection to a command or port of a replica. Several threads can use it, but only one may send input, and only
+    one may receive output."""
 
     def __init__(self, client: Client, task: int, **target: Any) -> None:
         """Start a command, or connect to a port, as described by the request `OpenChannel`. Raises RaftyardError."""
@@ -53,7 +54,8 @@ class Channel:
                 return
 
     def receive(self) -> Answer:
-        """The next output, as soon as there is any, or the end. Raises RaftyardError."""
+        """Wait for the next output, or for the end of the command, and return the server's answer with the data
+        decoded. Raises RaftyardError."""
         shown = self._turn(after=self._after, wait_s=WAIT_S)
         self._after = shown["after"] or 0
         self.has_ended = shown["exit_code"] is not None
@@ -67,12 +69,14 @@ class Channel:
             self._turn(**turn)
 
     def _stay(self) -> None:
-        """The server ends channels whose client is silent, but this one may only wait for whoever reads its output."""
+        """Send keep-alive requests until the channel ends. The server closes channels whose client is silent, but this
+        client may merely be waiting for the reader of its output."""
         while not (self._is_closed.wait(WAIT_S) or self.has_ended):
             self.control()
 
     def close(self) -> None:
-        """End what still runs. If this fails, the server does it in a minute."""
+        """Close the channel, which ends whatever still runs in it. If the request fails, the server closes the channel
+        after a minute."""
         self._is_closed.set()
         with suppress(RaftyardError):
             self._client.ask("POST", self._path, {"closes": True})

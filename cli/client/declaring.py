@@ -71,7 +71,7 @@ class Commands(click.Group):
 
 
 def make_alias(command: click.Command) -> click.Command:
-    """Return the same command, for a place where the help does not list it."""
+    """Return a hidden copy of a command, which the help does not list."""
     alias = copy.copy(command)
     alias.hidden = True
     return alias
@@ -189,8 +189,8 @@ def for_each(kind: str) -> Callable[[Callable[..., str]], Callable[..., None]]:
 
 
 def add_actions(group: click.Group, kind: str, *actions: tuple[str, Callable[[Client, str], Any], str, str]) -> None:
-    """Add commands that only have names as arguments. Each action has the name of the command, a function that is
-    called for each of its arguments, the text that is printed for it, and the help text."""
+    """Add commands whose only arguments are names. Each action is a tuple of the command's name, a function to call for
+    each argument, the message to print for each argument, and the help text."""
     for command, act, said, summary in actions:
 
         def each(client: Client, name: str, act: Any = act, said: str = said) -> str:
@@ -201,7 +201,7 @@ def add_actions(group: click.Group, kind: str, *actions: tuple[str, Callable[[Cl
 
 
 def accept_loss(command: _Command) -> _Command:
-    """Adds the option without which nobody loses the newest data of a volume."""
+    """Add `--accept-loss`, which is required for anything that loses the newest data of a volume."""
     text = "Proceed even if this loses the latest data of a volume."
     return click.option("--accept-loss", is_flag=True, help=text)(command)
 

@@ -16,7 +16,7 @@ from raftyard.api.client import Client
 from ..errors import Failed
 
 CHECKS_S = 50.0
-"""Registries may take time to check a login."""
+"""The timeout for adding a login, which a registry may be slow to check."""
 
 
 def find_docker_login(registry: str) -> RegistryLogin | None:

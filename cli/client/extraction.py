@@ -1,4 +1,4 @@
-"""Extracts the files that a replica sends, which must not reach anything outside of their destination."""
+"""Extracts the files that a replica sends, and ensures that they cannot affect anything outside their destination."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from pathlib import Path
 
 
 def extract(archive: tarfile.TarFile, member: tarfile.TarInfo, into: Path) -> str:
-    """Returns why the member was left out, if it is a device or a link to something outside. Raises TarError if it
-    would be written outside."""
+    """Extract a member of an archive into a directory. Devices and links that point outside it are skipped. Returns the
+    reason for skipping the member, or an empty string. Raises TarError if it would be written outside the directory."""
     if not hasattr(tarfile, "data_filter"):
         return extract_without_filter(archive, member, into)
     try:
@@ -21,8 +21,8 @@ def extract(archive: tarfile.TarFile, member: tarfile.TarInfo, into: Path) -> st
 
 
 def extract_without_filter(archive: tarfile.TarFile, member: tarfile.TarInfo, into: Path) -> str:
-    """Extract a member safely before Python 3.11.4, as on Debian 12, which has no filter for that. Nothing is written
-    through a symbolic link."""
+    """Extract a member safely without tarfile's `data` filter, which Python lacks before 3.11.4, as on Debian 12.
+    Nothing is written through a symbolic link."""
     root = into.resolve()
     path = _inside(root, member.name)
     if member.isdir():
@@ -51,7 +51,8 @@ def extract_without_filter(archive: tarfile.TarFile, member: tarfile.TarInfo, in
 
 
 def _inside(root: Path, name: str) -> Path:
-    """The path of a member, if only real directories below `root` lead to it."""
+    """Return the path of a member below `root`. Raises ExtractError if it is outside `root`, or if one of its parent
+    directories is a symbolic link."""
     path = Path(os.path.normpath(root / name.lstrip("/")))
     if not path.is_relative_to(root) or any((root / parent).is_symlink() for parent in path.relative_to(root).parents):
         raise tarfile.ExtractError(f"{name!r} is outside the destination, or behind a symbolic link")

@@ -23,8 +23,9 @@ def installed_client(timeout_s: float) -> Client:
 
 
 def find_installed_server() -> dict[str, str]:
-    """Return its settings for root. Other users only learn its address, so that they do not send their requests to an
-    application on the usual port, unless their own server runs there."""
+    """Return the installed server's settings, which only root can read. Other users get only its address, so that they
+    do not send their requests to an application on the default port. If they run their own server on that port, the
+    result is empty."""
     if (settings := settings_of_installed_server()) or not os.access(ADDRESS, os.R_OK):
         return settings
     from raftyard.server.setting_values import PORT, read_variables

@@ -16,8 +16,11 @@ if TYPE_CHECKING:
 
 
 def with_node_names(client: Client, answer: Any, *, for_sentences: bool = False) -> Any:
-    """Return the response with the names of nodes instead of their addresses. Other commands accept both. On several
-    hosts, the hostname precedes each name `for_sentences`, and is otherwise added to objects that are on a node."""
+    """Return the response with the names of nodes instead of their addresses. Other commands accept both.
+
+    On several hosts, hostnames are added, too. With `for_sentences`, the hostname precedes each name. Otherwise, each
+    object that is located on a node gets a `hostname` field.
+    """
     try:
         nodes = client.nodes()
     except NotPermitted:
@@ -42,7 +45,7 @@ def with_node_names(client: Client, answer: Any, *, for_sentences: bool = False)
 
 
 def hostnames_of(nodes: list[NodeView]) -> dict[str, str]:
-    """Return the hostnames by the names of these nodes, as far as they tell their hosts apart."""
+    """Map the name of each node to its hostname. Hostnames that do not tell hosts apart are left out."""
     names = distinct({node.get("host_id", ""): node.get("hostname", "") for node in nodes})
     return {node["id"]: names[node["host_id"]] for node in nodes if node.get("host_id") in names}
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def runs_once(service: ServiceSummary) -> bool:
-    """Check whether a replica could not run beside its successor."""
+    """Check whether a replica of the service has to stop before its successor starts."""
     if "replacement" in service:
         return service["replacement"].get("runs_once", False)
     return bool(why_runs_once(*_read_spec(service)))

@@ -1,4 +1,4 @@
-"""`raftyard relay`: the server's end of an `ssh://` URL (`api/calling/ssh.py`)."""
+"""`raftyard relay`: the server's end of an `ssh://` connection (see `api/calling/ssh.py`)."""
 
 from __future__ import annotations
 

@@ -35,8 +35,8 @@ class Api(HttpClient):
         super().__init__(url, token=token, timeout_s=PATIENCE_S)
 
     def events(self, since: int, wait_s: int | None = None) -> tuple[list[dict[str, Any]], int, Any]:
-        """The events after `since`, the last position that they cover, and the gap (from, to) if some are no longer
-        stored."""
+        """Fetch the events after `since`. Returns the events, the last `seq` that the page covers, and the gap (from,
+        to) if some events are no longer stored."""
         asked: dict[str, Any] = {"since": since, "limit": PAGE}
         if wait_s:
             asked["wait"] = f"{wait_s}s"
@@ -48,7 +48,7 @@ class Api(HttpClient):
         return tuple([str(node["id"]) for node in self.all("nodes")["results"]])
 
     def find_host_nodes(self) -> dict[str, str]:
-        """Return the node of each host that has one node and a name of its own, by that name."""
+        """Map hostnames to nodes, for the hosts that have exactly one node and a unique hostname."""
         try:
             hosts = self.ask("GET", "hosts")["results"]
         except (TooOld, NotPermitted):
@@ -72,7 +72,7 @@ class RemoteDoor:
     def __init__(self, api: Api, hosts: Mapping[str, str] | None = None) -> None:
         self.api = api
         self.hosts = hosts or {}
-        """See `Api.find_host_nodes`."""
+        """The node of each host, by hostname; see `Api.find_host_nodes`."""
         self.url = f"{api.url}/clusters/{api.cluster}"
 
     def __call__(self, system: System, cluster: str) -> None:
@@ -81,7 +81,8 @@ class RemoteDoor:
 
 
 class RemoteCluster(Actor):
-    """Accepts the messages of a front door, and forwards the events of the server."""
+    """Stands in for a cluster's own actor: sends the messages that it receives to the server as requests, and forwards
+    the server's events."""
 
     def __init__(self, api: Api, cluster: str, *, with_events: bool = True) -> None:
         super().__init__()
@@ -181,7 +182,8 @@ class RemoteCluster(Actor):
 
 
 def all_events(api: Api, until: Event) -> Iterator[tuple[list[dict[str, Any]], Any]]:
-    """Pages of the stored events, with the gap before each, and then of new ones until `until` is set."""
+    """Yield pages of the stored events, and then of new events until `until` is set. Each page comes with the gap
+    before it, if any."""
     since, is_old = 0, True
     while True:
         events, since, dropped = api.events(since, None if is_old else EVENTS_WAIT_S)

@@ -18,7 +18,7 @@ from .lookups import find_service, replicas_of
 from .short_names import full_service_name
 
 _PATIENCE_S = 3.0
-"""How long a replica may take to start until the reason is printed."""
+"""How long to wait for a replica to start before printing why it is waiting."""
 
 
 def service_and_slot(client: Client, name: str) -> tuple[str, int | None]:
@@ -34,8 +34,8 @@ def service_and_slot(client: Client, name: str) -> tuple[str, int | None]:
 
 
 def running_replica(client: Client, name: str) -> Answer:
-    """The task of a replica that runs, or the primary of a database with standbys. Raises Failed if there is
-    none."""
+    """Return the task of a running replica for a name such as `web` or `web.2`. For a database with standbys, the name
+    of the service selects the primary. Raises Failed if there is no such task."""
     service, slot = service_and_slot(client, name)
     try:
         return choose_replica(service, slot, client.all(f"services/{service}/tasks")["results"])
@@ -44,7 +44,7 @@ def running_replica(client: Client, name: str) -> Answer:
 
 
 def started_replica(client: Client, service: str, timeout_s: int) -> int:
-    """The task of the only replica, once it runs. Raises Failed."""
+    """Wait until the only replica of a service runs, and return the ID of its task. Raises Failed."""
     begin_s, reported = time.monotonic(), ""
     for shown, tasks in poll(lambda: (client.service(service), replicas_of(client, [service])["results"]), timeout_s):
         for task in tasks:

@@ -29,9 +29,9 @@ def load_for_client(
 ) -> tuple[str, str | None]:
     """Return the URL and token with which a client in `folder` finds the server.
 
-    They come from the environment. The .env of the folder only counts if Raftyard's data is next to it. Elsewhere, it
-    belongs to another application with its own PORT and TOKEN. If neither names an address, the server is the
-    `installed` one, which has these settings. Raises SettingError.
+    They come from the environment. The folder's .env is only used if Raftyard's data is next to it; otherwise it
+    belongs to another application with its own PORT and TOKEN. If neither names an address, the installed server is
+    used, whose settings `installed` returns. Raises SettingError.
     """
     given = dict(os.environ if environ is None else environ)
     if given.get("RAFTYARD_TOKEN", "").strip():

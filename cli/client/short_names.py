@@ -14,7 +14,8 @@ from .stated_project import stated_project
 
 
 class ShortNames(click.Argument):
-    """Names things that exist. `with_client` passes their full names to the command."""
+    """An argument that names existing things, and accepts their short names. `with_client` passes the full names to the
+    command."""
 
     def expand_name(self, client: Client, name: str) -> str:
         """Return the full name."""

@@ -13,7 +13,8 @@ from ..habits.leading_options import STATED_PROJECT
 
 
 def stated_project() -> str:
-    """Return the name of that project, or nothing if there are no such options. Raises Failed."""
+    """Return the name of the project that the options before the command select, or an empty string if there are no
+    such options. Raises Failed."""
     if not _list_options():
         return ""
     try:
@@ -23,7 +24,7 @@ def stated_project() -> str:
 
 
 def stated_sources() -> Sources:
-    """Return the files of that project, by default those in this directory."""
+    """Return the files that the options before the command select, by default the files in this directory."""
     return Sources(
         files=_read_all("--file"),
         env_files=_read_all("--env-file"),

@@ -15,17 +15,19 @@ from ..errors import Failed
 from .channels import MOST_SENT, Channel
 
 TAR_ENV = {"TAR_OPTIONS": "--no-unquote"}
-"""GNU tar would read backslashes in names as escapes. BusyBox's tar does not, and would refuse the option."""
+"""Keeps GNU tar from reading backslashes in names as escapes. It is a variable because BusyBox's tar, which does not
+read them that way, would reject the option."""
 _MISSING = (126, 127)
 _MOST_SAID = 500
-"""The number of bytes of its errors that are shown."""
+"""How many bytes from the end of tar's error output are shown."""
 
 
 @contextmanager
 def sending_archive(
     client: Client, task: int, folder: str, format: int = tarfile.DEFAULT_FORMAT
 ) -> Iterator[tarfile.TarFile]:
-    """An archive that a replica extracts in this folder. Raises Failed, TarError and OSError."""
+    """Yield an archive to write to, which the replica extracts into `folder` as it arrives. Raises Failed, TarError and
+    OSError."""
     channel = Channel(client, task, command=("tar", "-x", "-f", "-", "-C", folder), stdin=True, env=TAR_ENV)
     receiver = Receiver(channel)
     # With many errors to report, tar stops until somebody reads them.
@@ -97,7 +99,8 @@ class Receiver(io.RawIOBase):
         self._exit_code, self._problem = shown["exit_code"], shown["problem"]
 
     def read_all(self) -> None:
-        """Wait for the end in another thread. `finish` reports what goes wrong."""
+        """Read and discard the output until the command ends. This runs in another thread; errors are left for `finish`
+        to report."""
         with suppress(RaftyardError):
             while self._exit_code is None:
                 self._receive()

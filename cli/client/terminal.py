@@ -26,7 +26,8 @@ _RESIZED = existing_signals("SIGWINCH")
 
 
 def attach(channel: Channel, *, has_input: bool, has_terminal: bool) -> int:
-    """Pass everything on until the command ends. Returns its exit code. Raises RaftyardError."""
+    """Connect this process's input, output and signals to a channel until the remote command ends. Returns its exit
+    code. Raises RaftyardError."""
     try:
         with _raw_terminal() if has_terminal else _signals_forwarded(channel):
             if has_terminal:
@@ -65,7 +66,7 @@ def _show_output(channel: Channel) -> int:
 
 
 def _write(descriptor: int, data: bytes) -> None:
-    """Unchanged, and at once."""
+    """Write all of `data` to a file descriptor, without translating or buffering it."""
     view = memoryview(data)
     while view:
         view = view[os.write(descriptor, view) :]
@@ -80,7 +81,8 @@ def _send_input(channel: Channel) -> None:
 
 
 def _read_input() -> bytes:
-    """What is there, as far as it fits into one request. Empty at the end."""
+    """Wait for standard input, and return as much as is available and fits into one request. Returns no bytes at the
+    end of the input."""
     data = b""
     with suppress(OSError):  # A terminal that was closed.
         while len(data) < MOST_SENT and (not data or wait_for_input(_STDIN, 0)):
@@ -102,7 +104,8 @@ def _follow_size(channel: Channel) -> None:
 
 @contextmanager
 def _raw_terminal() -> Iterator[None]:
-    """Every key is passed on, such as Ctrl-C. Afterwards, the terminal is as before, whatever happens."""
+    """Put the terminal into raw mode, so that every key is passed on, including Ctrl-C. The terminal is always restored
+    afterwards."""
 
     def stop(number: int, frame: FrameType | None) -> None:
         raise Stopped(number)
@@ -118,7 +121,8 @@ def _raw_terminal() -> Iterator[None]:
 
 @contextmanager
 def _signals_forwarded(channel: Channel) -> Iterator[None]:
-    """The command decides what a signal means. A second one ends this command."""
+    """Forward the first signal to the remote command, which decides what it means. A second signal ends this
+    process."""
     count = 0
 
     def forward(number: int, frame: FrameType | None) -> None:
@@ -140,5 +144,5 @@ def _signals_forwarded(channel: Channel) -> Iterator[None]:
 
 
 def is_terminal() -> bool:
-    """Whether somebody types here, and reads."""
+    """Check whether standard input and output are both terminals."""
     return sys.stdin is not None and sys.stdin.isatty() and sys.stdout.isatty()

@@ -1,7 +1,7 @@
 """Copies local directories into new volumes of a stack, before the stack is deployed.
 
-A service of its own, the importer, receives each directory. It is only removed once the copy is complete, so as long as
-it exists, no deployment takes the volume for the data.
+A separate service, the importer, receives each directory. It is only removed once the copy is complete. As long as it
+exists, no deployment mistakes the incomplete volume for the real data.
 """
 
 from __future__ import annotations
@@ -60,7 +60,8 @@ def import_directories(
 
 
 def _check_no_writers(directories: tuple[str, ...]) -> None:
-    """Raise Failed if a container of this machine writes to one of them. It may have data that is only in memory."""
+    """Raise Failed if a container on this machine writes to one of these directories. Such a container may have data
+    that is still only in memory."""
     from raftyard.actors.runtimes.containers.client.api import EngineFailure
     from raftyard.actors.runtimes.containers.volumes.writers import container_writers
     from raftyard.actors.runtimes.interface import DataMount, EngineAway, EngineRefused
@@ -98,7 +99,8 @@ def _copy(client: Client, task: int, volume: str, directory: str, listing: Mappi
 
 
 def _with_numeric_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
-    """Remove the names of an entry's owner, because containers see the numbers in a mounted directory, too."""
+    """Remove the user and group names from an archive entry, so that only the numeric IDs apply. A container sees those
+    same IDs in a mounted directory."""
     member.uname = member.gname = ""
     return member
 

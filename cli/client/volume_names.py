@@ -19,8 +19,8 @@ from .stated_project import stated_sources
 
 
 def full_volume_name(client: Client, name: str, project: str, *, is_stated: bool) -> str:
-    """Return the volume that a name means in this project. If an option has stated the project, its volumes come
-    first. Raises NotFound."""
+    """Resolve the short name of a volume in this project to its full name. If an option has selected the project
+    (`is_stated`), the project's volumes take precedence. Raises NotFound."""
     if is_directory(name):
         return name
     try:

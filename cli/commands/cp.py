@@ -63,7 +63,8 @@ def cp(client: Client, source: str, target: str) -> None:
 
 
 def _is_content(path: str) -> bool:
-    """Whether the content of a directory is meant, without itself."""
+    """Check whether a path refers to the contents of a directory, as `dir/.` does, rather than to the directory
+    itself."""
     return path == "." or path.endswith("/.")
 
 
@@ -88,7 +89,7 @@ def _send(client: Client, source: str, target: _Place) -> None:
 
 
 def _of_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
-    """Give a file to root, because this machine's users mean nothing in the replica."""
+    """Make root the owner of an archive entry, because this machine's users mean nothing in the replica."""
     member.uid = member.gid = 0
     member.uname = member.gname = ""
     return member
@@ -128,7 +129,8 @@ def _fetch(client: Client, source: _Place, target: Path) -> None:
 
 
 def _renamed(member: str, name: str, renamed: str) -> str:
-    """The path of a file in the archive, which contains the file or directory `name`, if that is called otherwise."""
+    """Return the path of an archive member after the file or directory `name`, which the archive contains, is renamed
+    to `renamed`."""
     inside = posixpath.normpath(member)
     if name != ".":
         inside = posixpath.relpath(inside, name)

@@ -23,7 +23,7 @@ from ..output.printing import Answer, Column, Rows, Table
 from ..settings_text import variables_in
 
 CHECK_S = 310.0
-"""The server may first have to install the provider's packages."""
+"""The timeout for adding a zone. The server may first have to install the provider's packages."""
 WRITTEN_S = 120.0
 
 
@@ -114,7 +114,7 @@ def _read_settings(file: BinaryIO) -> dict[str, str]:
 
 
 def _wait_for_records(client: Client, name: str) -> None:
-    """Raises Failed if the leader cannot write them."""
+    """Wait until the records of a zone are written. Raises Failed if the leader cannot write them."""
     time.sleep(0.5)  # At first, the server may still report what it found with the earlier settings.
     problem = ""
     with suppress(Unavailable):

@@ -125,7 +125,8 @@ def events(
 
 
 def _history(client: Client, limit: int | None, query: dict[str, str | None], *, is_needed: bool) -> Answer | None:
-    """Read the history. Older servers have none, and a cluster that cannot start still has recent events."""
+    """Read the history. Unless it `is_needed`, return None if it is unavailable or incomplete: older servers have no
+    history, and a cluster that cannot start still has recent events to show."""
     try:
         history = read_history(client, limit, **query)
     except RaftyardError:
@@ -152,7 +153,7 @@ def _json_lines(events: list[Answer]) -> list[str]:
 
 
 def _sentences(client: Client, *, has_all: bool, has_date: bool) -> Callable[[list[Answer]], list[str]]:
-    """A function that describes events, each line with its time."""
+    """Return a function that formats events as sentences, each on a line with its time."""
     stats = client.ask("GET", "stats", limit=_NAMED_NODES)
     started_at = datetime.fromisoformat(stats["started_at"])
     named = Hostnames(hostnames_of(stats["nodes"]), {}).in_sentence

@@ -70,7 +70,8 @@ def exec(client: Client, replica: str, command: tuple[str, ...], **options: Any)
 
 
 def without_separator(command: tuple[str, ...]) -> tuple[str, ...]:
-    """Remove `--`, which separates the command from options. These end at the name of the replica anyway."""
+    """Remove a leading `--` from a command. It separates the command from the options, but those already end at the
+    name of the replica."""
     return command[1:] if command[:1] == ("--",) else command
 
 
@@ -88,9 +89,12 @@ def run_command(
     workdir: str,
     entrypoint: Sequence[str] | None = (),
 ) -> int:
-    """Run a command in the replica of a task, connected to the terminal or the input and output of this one. Returns
-    its exit code. `entrypoint` precedes the command. None means the image's entrypoint, and without a command,
-    also the image's command."""
+    """Run a command in the replica of a task, connected to this process's terminal or its input and output. Returns the
+    exit code.
+
+    `entrypoint` is put in front of the command. If it is None, the image's entrypoint is used, and so is the image's
+    command if `command` is empty.
+    """
     if (tty and no_tty) or (interactive and no_input):
         raise click.UsageError("these options cannot be combined; use only one of them")
     has_terminal = not no_tty and not no_input and is_terminal()

@@ -91,7 +91,7 @@ def _remove_host(client: Client, name: str, accept_loss: bool) -> list[str]:
 
 
 def _describe_pools(volumes: list[Answer], nodes: set[str]) -> Iterator[str]:
-    """Say what a host with these nodes has of stacks with copies."""
+    """Yield notes about the data that stacks with copies leave behind on the host with these nodes."""
     pooled = [volume for volume in volumes if "pool" in volume]
     replaced = [
         volume["name"]

@@ -81,7 +81,8 @@ def _named(source: str, target: str | None, one_way: bool) -> str:
 
 
 def _directions(source: str, target: str | None, one_way: bool) -> list[str]:
-    """The links as `Client` expects them. Unlike `a-b`, they are clear if a name contains a dash."""
+    """Return the links between two nodes as `Client` expects them. They are written `a->b`, because `a-b` is ambiguous
+    if a name contains a dash."""
     there, back = _named(source, target, True), f"{target or 'all'}->{source}"
     return [there] if one_way else [there, back]
 

@@ -13,7 +13,7 @@ from ..output.printing import Answer
 from ..output.tables import RECEIVERS
 
 SENDS_S = 50.0
-"""Receivers may take time to answer."""
+"""The timeout for requests that contact a receiver, which may be slow to answer."""
 
 
 @click.group("notify", cls=Commands)

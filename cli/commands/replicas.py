@@ -102,7 +102,7 @@ def _found() -> tuple[Leftover, ...]:
 
 
 def _engine() -> EngineApi | None:
-    """None if no container engine is installed."""
+    """Return a client for the user's container engine, or None if no engine is installed."""
     api = user_engine()
     return api if api.is_remote or os.environ.get("DOCKER_HOST") or os.path.exists(api.socket) else None
 
@@ -129,7 +129,8 @@ def _end(found: Sequence[Leftover], *, keep_volumes: bool = False) -> None:
 
 
 def _end_unused(folders: Iterable[str], *, keep_volumes: bool) -> None:
-    """An installation without replicas, such as a host that has left, may still have a connector and networks."""
+    """Remove the connector and the networks that an installation may still have without any replicas, such as on a host
+    that has left its cluster."""
     from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
     from raftyard.actors.runtimes.leftovers import remove_unused
     from raftyard.server.installation_id import stored_id

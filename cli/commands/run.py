@@ -138,7 +138,7 @@ def _read_variables(files: tuple[Path, ...]) -> list[str]:
 
 
 def _warn_of_stopped_dependencies(client: Client, spec: Answer) -> None:
-    """Docker Compose would start them."""
+    """Warn about each stopped dependency of the service, because Docker Compose would have started it."""
     for name in spec.get("depends_on", ()):
         if (service := find_service(client, name)) and service.get("is_stopped"):
             echo_wrapped(f"raftyard: {name} is stopped; if the command needs it, run: raftyard start {name}", err=True)

@@ -171,7 +171,7 @@ def _door(options: dict[str, Any]) -> RemoteDoor | None:
 
 
 def _api(url: str, token: str | None) -> Api:
-    """The server, once it has responded."""
+    """Return a client for the server, after checking that it responds."""
     from ..client.remote_cluster import Api
 
     def answering() -> Api:
@@ -183,7 +183,8 @@ def _api(url: str, token: str | None) -> Api:
 
 
 def _asked(ask: Callable[[], _Answer]) -> _Answer:
-    """The response of a server. If there is none, the reason ends the command."""
+    """Call `ask` and return the server's response. If the request fails, end the command with the reason and a matching
+    exit code."""
     from raftyard.actors.errors import InvalidRequest, RaftyardError, Unavailable
     from raftyard.api.calling.http_client import Rejected
 

@@ -59,15 +59,16 @@ class ServiceChange(msgspec.Struct, frozen=True, kw_only=True):
     patch: dict[str, Any]
     ports: tuple[dict[str, Any], ...] = ()
     closed: tuple[int, ...] = ()
-    """Ports to publish in addition, and those in the replicas to publish no more."""
+    """`ports` are the ports to add, and `closed` are the target ports to stop publishing."""
     domains: tuple[str, ...] = ()
     left: tuple[str, ...] = ()
-    """Domains to have in addition, and those to give up."""
+    """`domains` are the domains to add, and `left` are the domains to remove."""
     version: int | None = None
     """The version of the service on which the change is based, if that matters."""
 
     def on(self, client: Client, name: str) -> ServiceChange:
-        """The change with all ports and domains that the service then has. A patch replaces whole lists."""
+        """Return this change with the service's complete new lists of ports and domains in its patch, because a patch
+        replaces whole lists."""
         if self.spec is not None or not (self.ports or self.closed or self.domains or self.left):
             return self
         service = client.ask("GET", f"services/{name}")

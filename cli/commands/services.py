@@ -182,7 +182,8 @@ def _create(client: Client, name: str, spec: Answer, is_waiting: bool, timeout_s
 
 
 def _point_out_missing_image(name: str, spec: Answer) -> None:
-    """For Docker, the word after the options is the image. Here it is a command, which can run as a process."""
+    """Warn if the command looks like an image. For Docker, the word after the options is the image; here it is a
+    command, which can run as a process."""
     match spec:
         case {"command": (str(first), *others)} if "image" not in spec and not first.startswith(("/", ".")):
             if ":" in first or not others:
