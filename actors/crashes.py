@@ -4,11 +4,12 @@ This is part of every pytest run where Raftyard is installed, so it imports noth
 """
 
 collectors: list[dict[int, tuple[str, BaseException]]] = []
-"""One for each pytest session: the name of the actor and the error, by the identity of the error."""
+"""One dictionary for each pytest session. It maps the `id()` of an error to the actor's name and the error."""
 
 
 def record_crash(name: str, error: BaseException) -> None:
-    """Record that an actor has failed, although nobody made it fail. Without a name: a wait was refused."""
+    """Record a failure of an actor that was not injected on purpose. An empty name means that a blocking wait was
+    refused."""
     for crashes in collectors:
         crashes[id(error)] = name, error
 

@@ -178,8 +178,8 @@ class RolloutFailed(RaftyardError):
 
 
 class RolloutStuck(RolloutFailed, TimedOut):
-    """The failed version is still in place. It would never be ready in time, so programs that roll back after a
-    TimedOut do so here, too."""
+    """A rollout has failed, and the failed version is still in place. This is also a TimedOut, because that version
+    would never become ready in time. Programs that roll back after a TimedOut therefore handle this case, too."""
 
 
 def command_line(*words: str, cluster: str = "0") -> str:
@@ -207,12 +207,12 @@ _KINDS: dict[str, type[RaftyardError]] = {
 
 
 def as_values(error: RaftyardError) -> tuple[str, str, str]:
-    """An error in the form that messages contain: its class, what happened, and what to do."""
+    """Convert an error to the form that messages carry: its class name, what happened, and what to do."""
     kind = type(error).__name__
     return (kind if kind in _KINDS else "Conflict", str(error), error.hint)
 
 
 def from_values(values: tuple[str, str, str]) -> RaftyardError:
-    """The error from the result of `as_values`."""
+    """Rebuild an error from the result of `as_values`."""
     kind, text, hint = values
     return _KINDS[kind](text, hint=hint)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 
 _CODES = re.compile(r"\x1b(?:\[[0-9;:?]{0,64}[A-Za-z]|\(B)")
-"""Codes that move the cursor or erase a line have the same form. `tput sgr0` also selects the character set."""
+"""Matches colour codes, and the codes that move the cursor or erase a line, which have the same form. It also matches
+the code with which `tput sgr0` selects the character set."""
 
 
 def without_colours(text: str) -> str:

@@ -114,7 +114,8 @@ class MembersMove(Delay, frozen=True, kw_only=True):
 
 
 class Pending(Cause, frozen=True, kw_only=True):
-    """The replicas that wait. is_recorded: the text is part of the state, whose first versions had no singular."""
+    """How many replicas are waiting. `is_recorded` means that the text is stored in the state, so it keeps the wording
+    of the first versions, which had no singular form."""
 
     count: int
     replicas: int
@@ -254,8 +255,8 @@ class DataDivided(Misplaced, frozen=True, kw_only=True):
 
 
 class Unsuitable(Misplaced, frozen=True, kw_only=True):
-    """`count` replicas stay on nodes that are no longer suitable. Without any, a global service runs nowhere. `nodes`
-    is None for the members of a database, which each need a host of their own."""
+    """`count` replicas stay on nodes that are no longer suitable. A `count` of 0 means that a global service runs
+    nowhere. `nodes` is None for the members of a database, which each need a host of their own."""
 
     count: int
     replicas: int

@@ -18,7 +18,8 @@ MAX_LINES = 8
 MAX_LINE_CHARACTERS = 300
 GAP = "…"
 _MAX_DISTANCE = 30
-"""An error that more lines follow, besides frames, is one that the program has survived."""
+"""How many of the last lines, not counting stack frames, are searched for an error. If more lines follow an error, the
+program has survived it."""
 _LINES_AFTER = 3
 
 _PYTHON_FRAME = re.compile(r' {1,8}File "')
@@ -61,7 +62,7 @@ def select_excerpt(output: Sequence[str], max_characters: int) -> list[str]:
 
 
 def find_error_line(output: Sequence[str]) -> str:
-    """Return the one line that says most: the error, or else the last one."""
+    """Return the most informative line: the error, or else the last line."""
     lines = _clean_lines(output)
     error = _find_error(lines, _list_messages(lines))
     return lines[-1 if error is None else error].strip() if lines else ""
@@ -93,7 +94,8 @@ def _find_error(lines: Sequence[str], messages: Sequence[int]) -> int | None:
 
 
 def _find_python_frame(lines: Sequence[str], number: int) -> int | None:
-    """Find the innermost frame, if this line ends a traceback. Exceptions such as `DoesNotExist` have any name."""
+    """Return the line number of the innermost frame, if line `number` ends a Python traceback. This also recognises
+    exceptions whose names do not look like errors, such as `DoesNotExist`."""
     for earlier in reversed(range(number)):
         if _PYTHON_FRAME.match(lines[earlier]):
             return earlier
@@ -116,7 +118,7 @@ def _rank_lines(lines: Sequence[str], messages: Sequence[int], error: int) -> li
 
 
 def _quote_lines(lines: Sequence[str], messages: Sequence[int], numbers: Sequence[int]) -> list[str]:
-    """Put lines in order, and mark where more than frames is left out between them."""
+    """Return the selected lines in order, with a gap mark wherever lines other than stack frames are omitted."""
     quoted: list[str] = []
     previous = None
     for number in sorted(numbers):

@@ -10,7 +10,8 @@ import msgspec
 
 
 class Cause(msgspec.Struct, frozen=True):
-    """The class is the kind, and `str()` gives the sentence, without a capital letter and a full stop."""
+    """Why something waits or has failed. Each subclass is one kind of cause. `str()` returns its sentence, without an
+    initial capital or a full stop."""
 
     sentence: ClassVar[str]
 
@@ -105,7 +106,7 @@ class NotAllowed(Cause, frozen=True, kw_only=True):
 
     @property
     def advice(self) -> str:
-        """What to do, in sentences that do not end with the setting, so that it can be copied."""
+        """What the user should do. No sentence ends with the setting, so that it can be copied without a full stop."""
         if self.needed is None:
             return ""
         restart = f"Restart the server with {self.needed.setting} to allow"
@@ -187,8 +188,8 @@ class SecondWriter(Cause, frozen=True, kw_only=True):
 
 
 class SecondDatabase(Cause, frozen=True, kw_only=True):
-    """A replica of this `service`, which may be the same one, serves the files that a database replica would open.
-    With `is_foreign`, that is the name of a container which does not belong to this cluster."""
+    """A database replica would open files that a replica of `service` already serves. That may be its own service. If
+    `is_foreign` is set, `service` is the name of a container that does not belong to this cluster."""
 
     service: str
     volume: str
@@ -240,7 +241,7 @@ class WaitsForWriterList(Wait, frozen=True):
 
 
 class WaitsForWriter(Wait, frozen=True, kw_only=True):
-    """The writer belongs to another `service` of the same stack."""
+    """A replica waits for a writer of its volume that belongs to another `service` of the same stack."""
 
     writer: str
     volume: str
@@ -288,7 +289,7 @@ class NoFreeAddresses(Cause, frozen=True):
 
 
 class DiskFull(Cause, frozen=True):
-    """What the probe of a host finds."""
+    """The probe of a host has found a full disk."""
 
     path: str
     sentence = "the disk of {path} is full"

@@ -23,7 +23,7 @@ _STORED = {
     OutOfMemory(): "out of memory: it used more than its limit",
     OutOfMemory(of_host=True): "out of memory: its host had none left",
 }
-"""Like the texts in `stored.py`, these never change."""
+"""The stored text for each cause. Like the texts in `stored.py`, they must never change."""
 _KINDS = {text: kind for kind, text in _STORED.items()}
 
 
@@ -33,5 +33,6 @@ def write_kill(cause: OutOfMemory) -> str:
 
 
 def read_kill(reason: str) -> OutOfMemory | None:
-    """Return None if a replica has ended for another reason."""
+    """Read from a replica's stored reason whether it or its host ran out of memory. Return None if it ended for another
+    reason."""
     return _KINDS.get(reason.strip().partition("\n")[0])

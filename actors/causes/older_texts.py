@@ -37,7 +37,8 @@ def read_addresses(sentence: str) -> dict[str, list[str]]:
 
 
 def hint_for_command_line(hint: str) -> str:
-    """Replace the request in the hint of an error that has no `command`."""
+    """Replace the REST request in an error's hint with the equivalent command line. This is for errors that have no
+    `command`."""
     for request, command in _HINTS.items():
         hint = re.sub(request, command, hint)
     return hint

@@ -61,8 +61,9 @@ def is_password_wrong(error: str) -> bool:
 
 
 def may_blame_disk(error: str) -> bool:
-    """Check whether the operating system names an error that a full or failing disk causes, among other things.
-    Log entries are applied with this, so other words need new rules (`state/rules.py`)."""
+    """Check whether a message contains an operating system error that a full or failing disk can cause, although other
+    causes are possible. Applying log entries depends on the result, so changing the list of errors requires new rules
+    (`state/rules.py`)."""
     return any(words in error.lower() for words in _DISK_ERRORS)
 
 

@@ -1,4 +1,5 @@
-"""Causes as tagged values. One travels in an optional field beside its text, which older versions show instead.
+"""Encodes causes as tagged values. An encoded cause is sent in an optional field beside its text, which older versions
+show instead.
 
 The names of a kind and of its fields are the format: a released kind keeps them, and only gains fields with defaults.
 """

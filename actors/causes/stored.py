@@ -64,8 +64,8 @@ FORMATS: dict[type[Cause], tuple[str, ...]] = {
     kinds.StorageFull: ("{error}; free some space{more}",),
     kinds.ImageNotPulled: ("{context}image {image} cannot be pulled: {answer}",),
 }
-"""Each kind is written in the first of its formats that has all of its fields, except for empty ones. Kinds that could
-be found within others come last."""
+"""The text formats of each kind. A cause is written in the first format that contains all of its non-empty fields.
+Kinds whose text could occur inside the text of another kind are listed last."""
 
 _UNHEALTHY = "unhealthy: "
 _FOR_STACK = ". To allow this for the stack, run `sudo "
@@ -74,7 +74,7 @@ _WITH_DATA = (
     " With several hosts, do so on the one that has the files: replicas stay with the directories that they write to."
 )
 _FIRST_REFUSALS = (" is not allowed: ", "start Raftyard with ALLOW_")
-"""The first release did not name the whole setting."""
+"""Phrases that identify a refusal from the first release, which did not name the whole setting."""
 _PARTS = {"container": "The container engine", "process": "The process runtime", "haproxy": "HAProxy"}
 _PENDING_COUNT = re.compile(r": \d+ of \d+ replicas (wait|is waiting)")
 
@@ -116,12 +116,12 @@ def decode_failure(update_message: str) -> Cause:
 
 
 def write_unhealthy(problem: str) -> str:
-    """Return why a replica was ended whose health check has this problem."""
+    """Return the stored reason for a replica that was stopped because its health check had this problem."""
     return _UNHEALTHY + problem
 
 
 def read_unhealthy(reason: str) -> str | None:
-    """Return the problem of the check. None if a replica has ended for another reason."""
+    """Return the health check's problem from a stored reason, or None if the replica ended for another reason."""
     return reason.removeprefix(_UNHEALTHY) if reason.startswith(_UNHEALTHY) else None
 
 
@@ -138,7 +138,8 @@ def split_advice(text: str) -> tuple[str, str]:
 
 
 def split_last_advice(text: str) -> tuple[str, str]:
-    """Divide a text whose description can have semicolons, too."""
+    """Split a text into problem and advice at the last semicolon, for problems that may contain semicolons
+    themselves."""
     what, _, advice = text.rpartition("; ")
     return (what, advice) if what else (advice, "")
 
@@ -172,14 +173,16 @@ def _field_types(kind: type[Cause]) -> dict[str, Any]:
 
 @cache
 def _parts(form: str) -> tuple[list[str], list[str]]:
-    """Return the names of the fields, and the words around them, of which there is one more."""
+    """Split a format into its field names and the literal texts around them. There is one more text than there are
+    names."""
     parsed = [*Formatter().parse(form), ("", None, None, None)]
     names = [name for _, name, _, _ in parsed if name]
     return names, [words for words, _, _, _ in parsed[: len(names) + 1]]
 
 
 def _match(text: str, form: str, types: dict[str, Any]) -> dict[str, Any] | None:
-    """Read the fields of a format in linear time. Each of them ends where the next words first appear."""
+    """Parse a text according to a format, in linear time. Each field ends at the first occurrence of the literal text
+    that follows it."""
     names, words = _parts(form)
     if not names:
         return {} if text == form else None
@@ -196,7 +199,7 @@ def _match(text: str, form: str, types: dict[str, Any]) -> dict[str, Any] | None
 
 
 def _decode_field(text: str, field_type: Any) -> object:
-    """Return None if the text is no value of this type."""
+    """Convert the text of a field to its type. Return None if it is not a valid value."""
     if field_type is int:
         return int(text) if len(text) < 20 and text.isascii() and text.removeprefix("-").isdecimal() else None
     if field_type is Cause:
@@ -205,7 +208,8 @@ def _decode_field(text: str, field_type: Any) -> object:
 
 
 def decode_inner(text: str) -> Cause:
-    """Decode a cause within another. Only kinds without further causes count, so that no text nests without end."""
+    """Decode a cause that is nested in another. Only kinds that contain no further causes are recognised, which limits
+    the depth of nesting."""
     inner = (kinds.ReplicasFailed, kinds.CheckCannotRun, kinds.CheckFailed, kinds.ImageNotPulled)
     return next((cause for kind in inner if (cause := decode(text, kind))), None) or Quote(text)
 
@@ -220,7 +224,8 @@ def _encode_refusal(cause: NotAllowed) -> str:
 
 
 def _decode_refusal(text: str) -> NotAllowed | None:
-    """Long refusals are cut off. Half of a setting would be wrong advice, so they stay as they are."""
+    """Parse the text of a `NotAllowed`, or return None for any other text. A long refusal may have been truncated. It
+    is then kept as plain text, because half of a setting would be wrong advice."""
     before, has_setting, rest = text.partition(_RESTART)
     refusal, has_command, command = before.partition(_FOR_STACK)
     setting, is_complete, _ = rest.rpartition(" to allow ")

@@ -11,8 +11,8 @@ from .decisions import FRESH_MS, PoolFacts, list_successors, why_no_takeover
 from .orders import PoolStatus
 
 MAX_AGE_MS = 60_000
-"""A copy older than this is a problem, even if nothing has failed. So is having no copy for a failover for this
-long."""
+"""The age above which a copy is a problem, even if nothing has failed. It is also a problem if no copy has been ready
+for a failover for this long."""
 
 
 class Copy(NamedTuple):
@@ -24,9 +24,9 @@ class Copy(NamedTuple):
     age_ms: int | None
     is_reachable: bool
     problem: str
-    """Why it does not keep up."""
+    """Why the copy does not keep up with its source."""
     no_takeover: str
-    """Why it is not ready for an automatic failover."""
+    """Why the copy is not ready for an automatic failover."""
 
 
 class PoolCondition(NamedTuple):
@@ -100,7 +100,8 @@ def _explain_lag(facts: PoolFacts, engine: str, age_ms: int | None, *, is_reacha
 
 
 def list_kept_volumes(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover) -> list[str]:
-    """List the volumes with the writes that a failover has left behind. An absent host has yet to name them."""
+    """List the volumes that hold the writes which a failover left behind. If the former source is still away, it has
+    not set them aside yet, so return the names that they will get."""
     suffix = kept_suffix(takeover.former_epoch)
     there = volumes.found.get(takeover.former_engine, ())
     if kept := sorted([name for name in there if name.endswith(suffix)]):
@@ -109,8 +110,8 @@ def list_kept_volumes(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover
 
 
 def is_former_source_away(volumes: VolumeTable, facts: PoolFacts, takeover: Takeover) -> bool:
-    """Check whether the host that a failover has replaced has yet to set its data aside. Once it has, somebody may
-    create other volumes with the same names there."""
+    """Check whether the host that a failover replaced still has to set its data aside. After it has done so, somebody
+    may create unrelated volumes with the same names there."""
     pool = facts.pool
     former = takeover.former_engine
     suffix = kept_suffix(takeover.former_epoch)

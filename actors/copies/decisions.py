@@ -13,7 +13,7 @@ from .orders import PoolStatus, SnapshotId
 FRESH_MS = 30_000
 """A copy of at most this age keeps up with its source."""
 MAX_LAG_MS = 300_000
-"""If more writes would be lost, a user has to decide."""
+"""The longest period of writes that an automatic failover may lose. Beyond that, a user has to decide."""
 REBOOT_MS = 90_000
 """How long a host is waited for if its server was stopped first, because it is probably being rebooted."""
 REPLACE_MS = 300_000
@@ -70,7 +70,7 @@ class PoolFacts(NamedTuple):
 
 
 class Decision(NamedTuple):
-    """A step. If users should know of it, "Decided to ACTION: REASON" is recorded."""
+    """The next step of a pool. For steps that users should know about, "Decided to ACTION: REASON" is recorded."""
 
     step: PoolStep | HandoverStep
     action: str = ""
@@ -227,7 +227,8 @@ def _review_targets(facts: PoolFacts) -> Iterator[Decision]:
 
 
 def _is_given_up(facts: PoolFacts, engine: str) -> bool:
-    """Check whether a target needs a substitute. A source that was just replaced is known to be gone."""
+    """Check whether a target needs a substitute. An unreachable source that a failover has just replaced is known to be
+    gone, so it gets no grace period."""
     recent = [
         takeover.former_engine for takeover in facts.pool.takeovers if facts.wall_ms - takeover.at_ms < REPLACE_MS
     ]
@@ -235,8 +236,9 @@ def _is_given_up(facts: PoolFacts, engine: str) -> bool:
 
 
 def _is_returning(facts: PoolFacts, engine: str) -> bool:
-    """Check whether a replaced source is catching up. It needs its pool in any case, for its later writes. Just after
-    a boot, it can report a problem, or be out of the source's reach."""
+    """Check whether a target is a former source that is still catching up. Such a host needs its pool in any case, for
+    the writes that the failover left behind. Just after booting, it may report a problem, or be unreachable from the
+    source."""
     is_former = any(takeover.former_engine == engine for takeover in facts.pool.takeovers)
     is_settling = not facts.is_useful(engine) and facts.useless_ms[engine] < REPLACE_MS
     return is_former and (is_settling or not (facts.has_copy(engine) or facts.statuses[engine].problem))

@@ -87,7 +87,8 @@ def _list_recipients(facts: PoolFacts) -> list[str]:
 
 
 def _list_working_recipients(facts: PoolFacts) -> list[str]:
-    """List the recipients for which copying works. A drain is in no hurry, so it only stops a stack if there is one."""
+    """List the recipients for which copying works. A drain is not urgent, so it only stops a stack if there is such a
+    recipient."""
     working = [engine for engine, status in facts.statuses.items() if not status.problem]
     return [engine for engine in _list_recipients(facts) if engine in working and facts.pool.source in working]
 

@@ -25,13 +25,15 @@ class SourceLeases:
         self._heirs: tuple[str, ...] = ()
         self._renewed_ms: dict[str, int] = {}
         self._confirmed: set[str] = set()
-        """The targets whose servers have answered. Any other may have become the source while this server was down."""
+        """The targets whose servers have answered. Any other target may have become the source while this server was
+        down."""
         self._added_ms: dict[str, int] = {}
         self.counting_stalls: set[str] = set()
-        """The targets whose frozen servers promise as much as stopped ones."""
+        """The targets for which a frozen server extends the lease, just as a stopped server does."""
 
     def count_again(self, now_ms: int) -> None:
-        """Start counting again. After a stall, this server knows as little as after a start."""
+        """Restart all lease timers, and forget which targets have answered. After a stall, this server knows no more
+        than after a start."""
         self._added_ms = dict.fromkeys(self._added_ms, now_ms)
         self._renewed_ms = dict(self._added_ms)
         self._confirmed = set()
@@ -52,7 +54,8 @@ class SourceLeases:
             self._confirmed.add(host)
 
     def record_refusal(self, host: str, asked_ms: int) -> None:
-        """Extend a lease that is still valid. Later, the heir may have replaced us before its server stopped."""
+        """Extend a lease after a refused connection, but only if the lease is still valid. Once it has expired, the
+        heir may have replaced this source before the heir's server stopped."""
         if host in self._renewed_ms and 0 <= asked_ms - self._renewed_ms[host] < STOP_MS:
             self._renewed_ms[host] = asked_ms
 
@@ -62,7 +65,8 @@ class SourceLeases:
         return tuple([host for host, ms in since_ms.items() if now_ms - ms >= limit_ms])
 
     def describe_heirs(self, now_ms: int) -> list[tuple[str, int, bool]]:
-        """List the heirs, each with its silence, and with whether its server has answered this one."""
+        """Return a tuple for each heir: its host, how long it has been silent, and whether its server has answered this
+        server."""
         return [(host, now_ms - self._renewed_ms[host], host in self._confirmed) for host in self._heirs]
 
     def silence_ms(self, now_ms: int) -> int:

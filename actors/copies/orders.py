@@ -30,7 +30,8 @@ class SnapshotId(msgspec.Struct, frozen=True, order=True, array_like=True):
 
 
 class PoolOrder(msgspec.Struct, frozen=True, kw_only=True):
-    """A host's part in a `Pool`, which explains most fields. Hosts are given by their IDs. The host stores this."""
+    """The order that tells a host its role in a `Pool`. See `Pool` for most fields. Hosts are identified by their IDs.
+    Each host stores its order."""
 
     stack: str
     id: int
@@ -55,7 +56,7 @@ class PoolOrder(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PoolStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """How far a host is with the order of this `revision`, which it has stored."""
+    """A host's progress in carrying out the order with this `revision`, which the host has stored."""
 
     stack: str
     revision: int = 0

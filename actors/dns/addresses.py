@@ -19,7 +19,8 @@ def is_loopback(address: str) -> bool:
 
 
 def find_owners(hosts: Sequence[WebHost]) -> dict[str, str]:
-    """Return the host of each address. An address that several hosts name is a router's or a load balancer's."""
+    """Map each address to its host. Addresses that several hosts report are omitted, because they belong to a router or
+    a load balancer."""
     counts = Counter([address for host in hosts for address in host.addresses])
     return {address: host.host_id for host in hosts for address in host.addresses if counts[address] == 1}
 

@@ -1,4 +1,4 @@
-"""What managing DNS records needs from the world. All calls block."""
+"""The interface through which DNS management reaches the network and the providers. All calls block."""
 
 from __future__ import annotations
 

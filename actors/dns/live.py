@@ -30,7 +30,8 @@ _PROGRAM = Path(__file__).with_name("octodns_program.py")
 
 
 class LiveDns:
-    """The web server listens at `address` and `http_port`. `public` is the setting PUBLIC_HOST."""
+    """The real implementation of `DnsWorld`. The web server listens at `address` and `http_port`. `public` is the
+    setting PUBLIC_HOST."""
 
     def __init__(self, data: Path, address: str, http_port: int, public: str) -> None:
         self._packages = ProviderPackages(data.resolve() / ".dns")

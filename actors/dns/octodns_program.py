@@ -13,7 +13,8 @@ from pkgutil import resolve_name
 from typing import Any
 
 PROXIED_TTL_S = 60
-"""Cloudflare's proxy follows a record whatever its TTL, which cannot be set."""
+"""The TTL that is assumed for records behind Cloudflare's proxy. Their TTL cannot be set, and the proxy follows changes
+regardless of it."""
 
 
 def exchange_records(order: dict[str, Any]) -> dict[str, Any]:
@@ -55,7 +56,8 @@ def _describe_set(record: Any) -> dict[str, Any]:
 
 
 def _write_set(provider: Any, zone: Any, change: dict[str, Any]) -> Any:
-    """Write one set, so that it fails alone, and return the zone afterwards."""
+    """Write one record set, and return the updated zone. Sets are written separately, so that one failure does not
+    affect the others."""
     from octodns.provider.plan import Plan
     from octodns.record import Create, Record, Update
 

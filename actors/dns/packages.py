@@ -24,7 +24,7 @@ _PIP_OPTIONS = ("--quiet", "--disable-pip-version-check", "--no-input", "--no-ca
 
 
 class NotInstalled(Exception):
-    """A provider's packages could not be installed. The message says why, and what to do after a semicolon."""
+    """A provider's packages could not be installed. The message has the reason, a semicolon, and advice."""
 
 
 class ProviderPackages:
@@ -50,7 +50,8 @@ class ProviderPackages:
 
 
 def _install(requirements: tuple[str, ...], target: Path) -> str:
-    """Replace earlier installations, and return why that failed. The target only appears once it is complete."""
+    """Install the requirements in `target`, replacing earlier installations. Return why that failed, or an empty
+    string. The target folder only appears once it is complete."""
     shutil.rmtree(target.parent, ignore_errors=True)
     try:
         target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -26,7 +26,8 @@ class RecordSet(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Entry(NamedTuple):
-    """A set that exists or is missing, and the addresses that it should have. `foreign`: why it is left alone."""
+    """An existing or missing record set, and the addresses that it should have. If the set is left alone, `foreign`
+    says why."""
 
     record: RecordSet
     wanted: tuple[str, ...]
@@ -89,8 +90,8 @@ def _plan_set(record: RecordSet, ours: Collection[str], verdicts: Mapping[str, V
 
 
 def _plan_new_set(name: str, verdicts: Mapping[str, Verdict]) -> Entry:
-    """Plan the set for a new name. It only has IPv6 addresses if there are no others: hosts often have one that the
-    internet cannot reach, so users create AAAA sets themselves."""
+    """Plan the record set for a new name. It is an AAAA set only if no host has an IPv4 address. Hosts often have an
+    IPv6 address that the internet cannot reach, so users otherwise create AAAA sets themselves."""
     record = RecordSet(name=name, type=min(map(record_type, verdicts), default="A"))
     return Entry(record, _choose_addresses(record, verdicts))
 
@@ -118,8 +119,8 @@ class _ZoneIndex:
                 self._sets.setdefault(record.name, []).append(record)
 
     def answering_name(self, domain: str) -> str:
-        """Return the wildcard that answers for a domain (RFC 4592), or the domain itself. A record of its own would
-        take the domain's visitors from the wildcard."""
+        """Return the wildcard that answers for a domain (RFC 4592), or the domain itself. Creating a record for such a
+        domain would divert its visitors from the wildcard's addresses."""
         closest = next((name for name in self._up_from(domain) if name in self._existing), self._zone)
         return f"*.{closest}" if closest != domain and f"*.{closest}" in self._sets else domain
 

@@ -1,7 +1,7 @@
 """Turns probes of the health URL into a verdict about each address.
 
-Every host probes all addresses. So a new leader knows for how long one has failed, and a leader that has lost its
-public network does not withdraw everybody else.
+Every host probes all addresses. So a new leader knows for how long an address has been failing, and a leader that has
+lost its public network does not withdraw everybody else.
 """
 
 from __future__ import annotations
@@ -45,8 +45,9 @@ class Observation(NamedTuple):
 
 
 def merge_verdicts(owners: Mapping[str, str], reports: Mapping[str, Mapping[str, Verdict]]) -> dict[str, Verdict]:
-    """Judge each address by the reports of the other hosts: it works if any of them reaches it. Hosts only judge
-    themselves if nobody else does, or if none reaches another, as behind a firewall that only admits a CDN."""
+    """Judge each address by the reports of the other hosts: it works if any of them reaches it. The owner's own report
+    only counts if no other host has reported on the address, or if no host reaches any other, as behind a firewall that
+    only admits a CDN."""
     by_others = {
         address: [seen[address] for host, seen in reports.items() if host != owner and address in seen]
         for address, owner in owners.items()

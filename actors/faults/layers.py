@@ -12,8 +12,9 @@ from ..system import NoSuchActor, Promise
 
 
 class Layers:
-    """`apply` gives a link or a member the settings of all its faults, or None without any. It must not wait, and may
-    return the promise of a confirmation. Any thread may use this."""
+    """Tracks overlapping faults. `apply` is called with a link or member and the merged settings of all its faults, or
+    with None if it has no faults. `apply` must not block, and may return a promise of confirmation. This class is
+    thread-safe."""
 
     def __init__(self, apply: Callable[[Any, dict[str, Any] | None], Promise | None]) -> None:
         self._faults: defaultdict[Any, dict[int, dict[str, Any]]] = defaultdict(dict)

@@ -16,7 +16,8 @@ Links = str | list[str]
 
 
 class Targets(ABC):
-    """Among links, "a-b" means both directions, "a->b" one, a node alone all of its links, and "all" all links."""
+    """Resolves the targets of faults to nodes and links. For links, "a-b" means both directions, "a->b" means one
+    direction, a single node means all of its links, and "all" means every link."""
 
     def _seed_choices(self, seed: str) -> None:
         self.random = Random(seed)
@@ -68,8 +69,8 @@ class Targets(ABC):
         return nodes[0]
 
     def other_than(self, sources: list[str], word: str) -> list[str]:
-        """Select the node for `one` or `follower`, excluding the `sources`. If those are all nodes, none is
-        excluded."""
+        """Select a random node for the word `one` or `follower`, excluding the `sources`. Return an empty list if no
+        node is left."""
         leader = self._known_leader() if word == "follower" else None
         others = [name for name in self.names() if name != leader and name not in sources]
         return [self.random.choice(others)] if others else []

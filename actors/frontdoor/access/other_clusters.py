@@ -19,8 +19,8 @@ from ..base.refusals import HOW_TO_PERMIT
 
 
 class OtherClusters(Part):
-    """Asks the other clusters of the server, and answers them. `own_ports` are the ports on which the server itself
-    listens."""
+    """Asks the server's other clusters which resources they hold, and answers the same question for them. `own_ports`
+    are the ports on which the server itself listens."""
 
     def __init__(self, shared: PartContext, own_ports: Iterable[int]) -> None:
         super().__init__(shared)

@@ -22,17 +22,19 @@ _ENGINE = engine_actor("container")
 
 
 class RegistryLogins(Part):
-    """Hosts that only run replicas get no logins."""
+    """Handles requests about registry logins, and passes the logins to this host's engines. Hosts that only run
+    replicas get no logins."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)
         self._told: tuple[int, ...] | None = None
-        """What the engines of this host know, as in the view of the leader."""
+        """Identifies the logins that this host's engines have received, in the form of `LeaderView.logins`."""
 
     # -- for the engines
 
     def viewed(self, view: LeaderView) -> None:
-        """The leader repeats its view every few seconds."""
+        """Fetch the logins for this host's engines if they have changed. The leader repeats its view every few
+        seconds."""
         is_worker = self._directory.hosts.is_worker
         if is_worker or view.logins == self._told or not self._door.context.is_alive(_ENGINE):
             return
@@ -60,7 +62,7 @@ class RegistryLogins(Part):
 
     @handles(AddRegistryLogin)
     def add(self, request: AddRegistryLogin) -> Promise[RegistryLoginView]:
-        """The registry checks the login first, if this host has an engine that can ask it."""
+        """Store a login. If this host has an engine, the engine first checks the login with the registry."""
         self._directory.hosts.check_controls(self._door.id)
         login = read_login(request.registry, request.username, request.password)
 
@@ -72,7 +74,7 @@ class RegistryLogins(Part):
         return self._check(login).then(checked)
 
     def _check(self, login: RegistryLogin) -> Promise[str]:
-        """Kept with the problem."""
+        """Have the engine check a login. The promise resolves to the problem, or to an empty string."""
         if not self._door.context.is_alive(_ENGINE):
             return kept("")
 

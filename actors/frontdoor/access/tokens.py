@@ -22,7 +22,7 @@ from ...system.wall import time_in
 from ..base.part import Part, PartContext, handles
 
 SHORTEST = 20
-"""Characters of a token that nobody can guess."""
+"""The minimum length of a token, in characters, so that it cannot be guessed."""
 
 
 class TokenTable:
@@ -32,7 +32,7 @@ class TokenTable:
     def __init__(self, now_ms: Callable[[], int] = lambda: 0) -> None:
         self._now_ms = now_ms
         self.all: tuple[TokenRecord, ...] | None = None
-        """None until a leader has reported them."""
+        """All tokens, or None until a leader has reported them."""
 
     def know(self, tokens: tuple[TokenRecord, ...]) -> None:
         self.all = tokens
@@ -108,7 +108,8 @@ class Tokens(Part):
         return changed.then(lambda _: Done(status="ok", name=request.token))
 
     def _change(self, command: commands.Command, by: Author) -> Promise:
-        """Valid or invalid on this host before the answer, and on others as soon as they hear of it."""
+        """Apply a change of tokens, and refresh this host's table. The change takes effect on this host before the
+        client is answered, and on other hosts as soon as they learn of it."""
 
         def know(answer: dict[str, Any]) -> None:
             self._table.know(msgspec.convert(answer["tokens"], tuple[TokenRecord, ...]))

@@ -1,1 +1,1 @@
-"""What all parts of a front door use: who leads, and how commands and questions get there."""
+"""What all parts of a front door share: which node is the leader, and how commands and questions reach it."""

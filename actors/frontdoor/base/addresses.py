@@ -73,13 +73,13 @@ def _with_address(directory: Directory, address: str) -> NodeSpec | None:
 
 
 def check_capacity(capacity: int | None, path: str) -> None:
-    """Raises InvalidRequest for an invalid number of slots. None is replaced later."""
+    """Raises InvalidRequest for an invalid number of slots. None is accepted, because a default replaces it later."""
     if capacity is not None and not 1 <= capacity <= MAX_CAPACITY:
         raise InvalidRequest(f"capacity {capacity} is out of range", path=path, hint=f"use 1 to {MAX_CAPACITY}")
 
 
 def check_name(name: str | None, path: str) -> None:
-    """Raises InvalidRequest for an invalid name. None is replaced later."""
+    """Raises InvalidRequest for an invalid name. None is accepted, because a name is generated later."""
     if name is None or (len(name) <= LONGEST_NAME and NAME.fullmatch(name)):
         return
     shown = name if len(name) <= LONGEST_NAME else f"{name[:LONGEST_NAME]}…"

@@ -11,7 +11,7 @@ CLAIMS_KEPT = 20
 
 
 class Claim:
-    """A node's claim to lead. `is_current` until it has stepped down, ended or claimed again."""
+    """A node's claim to be the leader. `is_current` is true until the node steps down, ends, or makes a new claim."""
 
     __slots__ = ("is_current", "node", "since_s", "term")
 

@@ -40,7 +40,7 @@ class Logged(TypedDict):
 
 
 class Retry(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door itself: repeat commands without a result."""
+    """Sent by the front door to itself when it is time to resend the commands that have no result yet."""
 
 
 class WaitingCommand:
@@ -74,12 +74,13 @@ class CommandSender:
         self._queue_limit = queue_limit
         self.session = ""
         self.waiting: dict[int, WaitingCommand] = {}
-        """By sequence number, oldest first."""
+        """The commands that have no result yet, by sequence number, oldest first."""
         self._rules = 0
         """The `RULES` that are known to be in effect."""
         self._waits_for_view = keeps_history
         self._held: dict[WaitingCommand, tuple[commands.Command, Author]] = {}
-        """Commands that wait for the rules. They have no number yet, so that others can overtake them."""
+        """Commands that are held back until the rules they need are in effect. They have no sequence number yet, so
+        that other commands can overtake them."""
         self._bytes = 0
         self._sequence = 0
         self._retry: Timer | None = None
@@ -90,7 +91,7 @@ class CommandSender:
         return self._claims.leader is not None
 
     def open(self) -> None:
-        """Start, once there is a context."""
+        """Open a new session. This needs the actor's context, so it cannot happen in the constructor."""
         # A new incarnation is a new client. Commands of the old one may still be applied, once, under its own name.
         context = self._door.context
         # Programs on several hosts may have the same seed.
@@ -102,10 +103,12 @@ class CommandSender:
     @overload
     def change(self, command: commands.Command, by: Author, about: TypedQuestion[T | None]) -> Promise[T]: ...
     def change(self, command: commands.Command, by: Author, about: About | None = None) -> Promise:
-        """Add a user's command to the log. Promises its `log_index`, together with the leader's answer to `about`
-        right after the command was applied. Fails if the command is refused, or not confirmed in time.
+        """Add a user's command to the log. The promise resolves to its `log_index`, together with the leader's answer
+        to `about`, which is asked right after the command is applied. It fails if the command is refused, or is not
+        confirmed in time.
 
-        Raises NotPermitted if the author may not send the command, and Conflict if this host may not."""
+        Raises NotPermitted if the author may not send the command, and Conflict if this host may not.
+        """
         self.check_sender(command, by)
         promise = self._door.context.promise()
         # Before there is a leader, nothing is known about the rules. Commands that need newer ones will wait.
@@ -241,7 +244,8 @@ class CommandSender:
         return entry
 
     def _begin_again(self) -> None:
-        """Continue under a new name. The first command of a session acknowledges nothing, so its number is 1."""
+        """Open a new session, and renumber the waiting commands. The first command of a session acknowledges nothing,
+        so the numbers start at 1."""
         self.open()
         waiting, self.waiting, self._sequence = self.waiting, {}, 0
         for entry in waiting.values():

@@ -15,7 +15,8 @@ from .refusals import HOW_TO_PERMIT
 
 
 def check_change(command: commands.Command, by: Author, rules: int) -> None:
-    """Raises NotPermitted if they may only deploy certain stacks, and this is something else. `rules` are in effect."""
+    """Raise NotPermitted if the author may only deploy certain stacks, and the command does something else. `rules` are
+    the rules in effect."""
     if by.stacks is None or isinstance(command, commands.OF_SERVICES):
         return
     match command:
@@ -32,8 +33,8 @@ def check_change(command: commands.Command, by: Author, rules: int) -> None:
 
 
 def check_specs(services: Mapping[str, ServiceSpec], by: Author) -> None:
-    """Raises NotPermitted if a service of a stack has any part that needs the right admin. Older rules do not compare
-    these with what is deployed."""
+    """Raises NotPermitted if a service of a stack has any part that needs the right admin. This check is for older
+    rules, which do not compare such parts with what is already deployed."""
     for name, spec in services.items():
         for part in admin_parts(spec, services):
             why = f"{name} {part.text}, which needs the right admin; token {by.name} lacks it"

@@ -9,8 +9,8 @@ from ...transport.host_table import HostTable
 
 
 class Directory:
-    """The nodes of one cluster, on all hosts. `home` contains those on this host, and `hosts` the others, as far as
-    they were known when this host stopped. Of a new cluster, the first nodes are known."""
+    """The nodes of one cluster, on all hosts. The local nodes are loaded from `home`. The others come from `hosts`, as
+    they were known when this host last stopped. A new cluster starts with its first nodes."""
 
     def __init__(self, home: Home, hosts: HostTable) -> None:
         self.spec = home.spec

@@ -76,7 +76,7 @@ class Part:
 
 
 def kept(value: R) -> Promise[R]:
-    """Wrap an answer that is already known in a promise."""
+    """Return a promise that is already resolved with this value."""
     promise: Promise[R] = Promise()
     promise.keep(value)
     return promise

@@ -17,7 +17,8 @@ _NAMES = {"service": "name", "stack": "name"}
 
 
 def pass_on(sender: CommandSender, request: CommandRequest[Any]) -> Promise:
-    """The answer is the service for a ServiceCommandRequest, and otherwise a confirmation."""
+    """Send the command that corresponds to a request. The promise resolves to the service for a ServiceCommandRequest,
+    and otherwise to a confirmation."""
     fields = {_NAMES.get(field, field): value for field, value in asdict(request).items() if field != "by"}
     if isinstance(request, RestartService):
         # Until all hosts can keep containers, every restart replaces them.

@@ -19,11 +19,11 @@ ASK_AGAIN_S = 0.05
 
 T = TypeVar("T")
 Answers = dict[str, NodeAnswer]
-"""By node."""
+"""The answers to a question, by node."""
 
 
 class Expired(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door itself: the time for the question with this number is over."""
+    """Sent by the front door to itself when the question with this number has timed out."""
 
     ref: int
 
@@ -109,7 +109,8 @@ class Questions:
         return promise
 
     def ask_leader_with(self, message: Callable[[int, str], Message], within_s: float) -> Promise:
-        """Send `message(ref, leader)` to the leader, and promise its answer. NoLeader if there is none in time."""
+        """Send `message(ref, leader)` to the leader, and return a promise of its answer. The promise fails with
+        NoLeader if no leader answers in time."""
         promise = self._door.context.promise()
         self._ask_leader(message, promise, self._door.context.now() + max(ANSWER_S, within_s), within_s)
         return promise

@@ -64,8 +64,8 @@ def unknown_stack(name: str | None, cluster: str) -> UnknownStack:
 
 
 def refusal(refused: Mapping[str, Any], cluster: str, name: str = "", path: str = "$.depends_on") -> RaftyardError:
-    """The error for a refusal with this `code` and `reason`. `name` is what the command was about, `path` where its
-    body says what services wait for."""
+    """Return the error for a refusal, given its `code` and `reason`. `name` is the subject of the command. `path` is
+    the place in the request's body that declares the dependencies of services."""
     code, reason = refused["code"], refused["reason"]
     match code:
         case "unknown-service":
@@ -108,7 +108,8 @@ def conflict(refused: Mapping[str, Any]) -> Conflict:
 
 
 def misdirected(message: Any) -> NoReturn:
-    """Raises the error for a request that another actor answers, or for its class."""
+    """Raise InvalidRequest for a request that was sent to the wrong actor, or for a request class that was sent in
+    place of an instance."""
     if isinstance(message, type):
         raise InvalidRequest(f"{message.__name__} is a class", hint=f"send an instance of it: {message.__name__}()")
     is_for_all = isinstance(message, CreateClusterRequest | ListClusters | RemoveClusterRequest)
@@ -143,8 +144,8 @@ def check_has_verdicts(view: LeaderView | None, claims: Claims) -> None:
 
 
 def check_not_nested(spec: ClusterSpec, why: str, how: str, command: str = "") -> None:
-    """Raises Conflict for a nested cluster, which can only be changed through its service. `how` begins the request
-    for that, and `command` is the same on the command line, with `{}` for the service."""
+    """Raise Conflict for a nested cluster, which can only be changed through its service. `how` is the beginning of the
+    hint, up to the service's URL. `command` is the equivalent command line, with `{}` for the service's name."""
     parent = spec.parent
     if parent is not None:
         raise Conflict(

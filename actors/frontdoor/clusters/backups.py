@@ -29,7 +29,7 @@ from ..base.questions import Answers
 
 MAX_BACKUP_S = 1_800.0
 PAUSE_S = 10.0
-"""Between scheduled attempts, in case the log has not recorded the last one."""
+"""The pause between scheduled attempts, in case the log has not recorded the last attempt."""
 
 
 class Archive(Message, frozen=True, kw_only=True, gc=False):

@@ -25,7 +25,8 @@ CLUSTER_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]*")
 
 
 def check_new_id(cluster: str, existing: Home | None, *, replaces: bool) -> None:
-    """Raises Conflict and InvalidRequest. `existing` is the cluster that has this ID now."""
+    """Raise Conflict or InvalidRequest if a new cluster cannot have this ID. `existing` is the cluster that currently
+    has the ID, if any."""
     if cluster == "0":
         raise Conflict(
             "cluster 0 records the other clusters and can be neither created nor replaced",

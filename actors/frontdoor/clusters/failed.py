@@ -18,7 +18,7 @@ from ...system import Actor, Promise
 
 
 def without_nodes(cluster: str, state: str, reason: str) -> ClusterView:
-    """A cluster whose nodes cannot be asked, in the form of the others."""
+    """Return the view of a cluster whose nodes cannot be queried, with the same fields as for any other cluster."""
     return {
         "id": cluster,
         "nodes": [],

@@ -13,7 +13,7 @@ from ..replicas.details import ReplicaDetails
 
 
 class Leftovers(Part):
-    """Part of the front door of cluster 0, which knows all clusters."""
+    """Handles requests to remove leftovers. It is part of the front door of cluster 0, which knows all clusters."""
 
     def __init__(self, shared: PartContext, replicas: ReplicaDetails) -> None:
         super().__init__(shared)

@@ -30,7 +30,7 @@ from .nested_first_nodes import NestedFirstNodes
 
 
 class OrchestratorAccess(Protocol):
-    """What this needs from the Orchestrator."""
+    """What the NestedClusterManager needs from the Orchestrator."""
 
     context: Context
 
@@ -42,7 +42,7 @@ class OrchestratorAccess(Protocol):
 
 
 class NestedClusterManager:
-    """The nested clusters in `homes`."""
+    """Starts and ends the nested clusters among `homes`, which has the local data of all clusters."""
 
     def __init__(
         self,
@@ -69,7 +69,8 @@ class NestedClusterManager:
         ]
 
     def forget_orphans(self) -> None:
-        """The remains of nested clusters whose parent was removed, after a crash."""
+        """Delete the data of nested clusters whose parent was removed, which a crash can leave behind. If the parent
+        exists but cannot start, they are set aside instead."""
         while orphans := [
             cluster
             for cluster, home in self._homes.items()
@@ -84,7 +85,8 @@ class NestedClusterManager:
                     self._orchestrator.destroy(home)
 
     def take_aside(self, parent: str) -> list[Home]:
-        """The nested clusters, at any depth, that waited for a cluster which has been removed permanently."""
+        """Remove and return the nested clusters, at any depth, that were set aside for a parent that has now been
+        removed permanently."""
         return [self._aside.pop(name) for name in tuple(self._aside) if name.startswith(f"{parent}.")]
 
     def follow(self, said: NestedClusters) -> None:
@@ -119,7 +121,8 @@ class NestedClusterManager:
             self.founding.forget_removed(said.parent, self._lives(said.parent), said.last, versions)
 
     def _spec(self, said: NestedClusters, cluster: str, child: ChildCluster) -> ClusterSpec | None:
-        """The cluster as it starts. None while other hosts might start it with other nodes."""
+        """Return the spec with which a nested cluster starts, or None while other hosts might still start it with
+        different nodes."""
         parent = Parent(cluster=said.parent, service=child.service)
         spec = ClusterSpec(cluster=cluster, nodes=child.nodes, version=child.generation, parent=parent)
         if not self._must_agree(said):
@@ -130,7 +133,8 @@ class NestedClusterManager:
         return self.founding.agreed(spec, lives)
 
     def _must_agree(self, said: NestedClusters) -> bool:
-        """Whether the first nodes have to be recorded. By earlier rules, all of them are on the same host."""
+        """Check whether the first nodes have to be recorded in the log, so that all hosts agree on them. Under earlier
+        rules, all of them are on the same host."""
         return bool(self._hosts.me) and said.rules >= Rules.NESTED_CLUSTERS_SPAN_HOSTS
 
     def _lives(self, cluster: str) -> tuple[int, ...]:
@@ -140,7 +144,7 @@ class NestedClusterManager:
         return (*above, spec.version)
 
     def _busy(self, cluster: str) -> tuple[str, ...]:
-        """The nodes of a cluster on which clusters nested in it have nodes."""
+        """List the nodes of a cluster that run nodes of its nested clusters."""
         nested = [
             name
             for child in self.children(cluster)
@@ -152,8 +156,9 @@ class NestedClusterManager:
         return tuple(dict.fromkeys(parent_node(name) for name in nested))
 
     def _is_right(self, cluster: str, child: ChildCluster | None) -> bool:
-        """Whether a nested cluster still corresponds to its service. One that never had a leader starts with the
-        nodes that it should have now, because the first ones may be lost before they form a majority."""
+        """Check whether a nested cluster still corresponds to its service. A cluster that has never had a leader must
+        also have the nodes that are currently wanted, or it is started afresh, because its first nodes may be lost
+        before they form a majority."""
         home = self._homes[cluster]
         if child is None or child.generation != home.spec.version:
             return False

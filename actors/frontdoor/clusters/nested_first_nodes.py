@@ -33,7 +33,7 @@ class NestedFirstNodes:
         self._asking: dict[str, None] = {}
 
     def know(self, specs: list[ClusterSpec]) -> None:
-        """Replace the list with that in the log."""
+        """Replace the known records with the records in the log."""
         self._known = {spec.cluster: spec for spec in specs}
 
     def agreed(self, wanted: ClusterSpec, lives: tuple[int, ...]) -> ClusterSpec | None:
@@ -60,8 +60,9 @@ class NestedFirstNodes:
         self._ask(record, commands.CreateCluster(id=record, nodes=tuple(nodes)))
 
     def forget_removed(self, parent: str, lives: tuple[int, ...], last: int, children: dict[str, int]) -> None:
-        """Remove the records of the parent's services that no longer exist. `children` are the others, with their
-        versions. The sender does not know services that are newer than `last`."""
+        """Remove the records of the parent's services that no longer exist. `children` has the version of each one that
+        still exists. Records newer than `last` are kept, because the sender of the list does not know their services
+        yet."""
         for record in self._known or ():
             cluster, _, versions = record.partition(LIVES)
             *above, own = map(int, versions.split("."))

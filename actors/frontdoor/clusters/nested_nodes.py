@@ -44,7 +44,8 @@ class NestedNodes(Part):
         self._busy: tuple[str, ...] = ()
         """The nodes on which clusters nested in this one have nodes, as last reported by the Orchestrator."""
         self._heard_since: dict[str, int] = {}
-        """How often this was reported since a node started to drain. It gets no new ones."""
+        """For each draining node, how many reports of `_busy` have arrived since its drain began. A draining node gets
+        no new nested nodes."""
         self._view: LeaderView | None = None
         self._changing: dict[str, None] = {}
 
@@ -153,7 +154,7 @@ class NestedNodes(Part):
         return name in view.voters and has_one_vote_a_host(hosts) and hosts[name] in [hosts[node] for node in awaited]
 
     def _runs(self, name: str) -> bool:
-        """Whether a node runs. Of those on other hosts, only the leader knows."""
+        """Check whether a node is running. For nodes on other hosts, only the leader knows, so its view is used."""
         if self._directory.is_here(name):
             return self.may_run(name)
         return self._view is not None and name not in self._view.down
@@ -163,7 +164,8 @@ class NestedNodes(Part):
         return len(first_voters({spec.name: spec.host_id for spec in view.nodes}))
 
     def _is_empty(self, name: str) -> bool:
-        """Whether a node that does not run has no node of a nested cluster. The first report may be outdated."""
+        """Check whether a stopped node hosts no node of a nested cluster. The first report after its drain began may be
+        outdated, so a second one is required."""
         return name not in self._busy and self._heard_since.get(name, 0) > 1
 
     def _join(self, spec: NodeSpec) -> None:

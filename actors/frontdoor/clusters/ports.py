@@ -22,7 +22,7 @@ from .settings import NODES_WITH_PORTS, OrchestratorSettings
 
 
 class ClusterPorts:
-    """Each cluster gets a hundred ports of its own. `homes` are the clusters that exist."""
+    """Assigns each cluster its own range of 100 ports. `homes` are the existing clusters."""
 
     def __init__(self, settings: OrchestratorSettings, homes: Mapping[str, Home], hosts: HostTable) -> None:
         self._settings, self._homes, self._hosts = settings, homes, hosts

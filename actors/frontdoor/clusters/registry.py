@@ -54,8 +54,8 @@ class ChildClusters(Part):
     _has_children = True
 
     def viewed(self, view: LeaderView) -> None:
-        """Repeated with each view, and at the start even if there are none, because one may have been removed in
-        between."""
+        """Report the nested clusters to the Orchestrator with every view. The first report is sent even if there are
+        none, because one may have been removed while this actor was not running."""
         if not view.children and not self._has_children:
             return
         self._has_children = bool(view.children)

@@ -83,7 +83,8 @@ class OrchestratorSettings(msgspec.Struct, frozen=True, kw_only=True):
     tokens: TokenTable | None = None
     """Where REST finds out which tokens are valid."""
     plain_http: bool = False
-    """Whether this server accepts requests of other machines without encryption, although nobody has decided that."""
+    """Whether this server accepts unencrypted requests from other machines, without a user having explicitly chosen
+    that."""
     keeps_history: bool = False
     """Whether clusters record their changes, problems and decisions. This takes log entries of its own."""
 
@@ -101,7 +102,8 @@ class OrchestratorSettings(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def first_cluster(settings: OrchestratorSettings) -> ClusterSpec:
-    """Cluster 0 as it is on the first start. A host that has joined has no node that the others know."""
+    """Return the spec of cluster 0 for the first start. On a host that has joined a cluster, it has no nodes, because
+    the other hosts do not know any node of this host yet."""
     hosts = settings.hosts or HostTable()
     if hosts.hosts.founder != hosts.me:
         return ClusterSpec(cluster="0", nodes=())
@@ -148,7 +150,8 @@ def find_homes(settings: OrchestratorSettings) -> dict[str, Home]:
 
 
 def new_home(settings: OrchestratorSettings, spec: ClusterSpec) -> Home:
-    """Raises StorageBroken."""
+    """Create the local data of a cluster, or reuse its folder if that belongs to the same cluster. Raises
+    StorageBroken."""
     folder = None if settings.folder is None else settings.folder.cluster(spec.cluster)
     if folder is not None and folder.exists():
         # It could not be read at the start, or belonged to an earlier cluster with this ID.

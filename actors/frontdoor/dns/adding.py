@@ -30,7 +30,8 @@ _NO_ADDRESS = (
 
 
 def add_zone(base: DnsBase, request: AddDnsZone) -> Promise:
-    """Promise the planned records. The leader's host writes them once the zone is in the log."""
+    """Add a zone, and return a promise of its planned records. The leader's host writes them once the zone is in the
+    log."""
     zone = read_zone(request.zone, request.provider, request.settings, is_private=request.is_private)
     if not base.sender.has_rules(Rules.DNS_IS_MANAGED):
         raise Conflict("some hosts have an older version of Raftyard, which cannot manage DNS", hint="upgrade them")
@@ -67,7 +68,7 @@ def add_zone(base: DnsBase, request: AddDnsZone) -> Promise:
 
 
 def _exchange(base: DnsBase, zone: DnsZone, expected: Sequence[RecordSet], changes: Sequence[RecordSet]) -> Promise:
-    """Promise the records of the zone. Fails with Conflict."""
+    """Read the zone and write any changes. The promise resolves to the zone's records, or fails with Conflict."""
 
     def answered(answer: Exchange) -> Sequence[RecordSet]:
         if answer.problem or answer.records is None:

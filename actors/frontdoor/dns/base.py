@@ -33,7 +33,8 @@ class _Call(Message, frozen=True, kw_only=True):
 
 
 class _Caller(Actor):
-    """Makes one call at a time. There are as many as needed, so that a silent provider delays nothing else."""
+    """Runs one blocking call at a time. As many callers are started as needed, so that an unresponsive provider delays
+    nothing else."""
 
     dedicated_thread = True
 
@@ -42,7 +43,8 @@ class _Caller(Actor):
 
 
 class DnsBase:
-    """Hosts are called by the `host_id` of their nodes. `view` is the leader's latest."""
+    """The state and helpers that all parts of DNS management share. Hosts are identified by the `host_id` of their
+    nodes. `view` is the leader's latest view."""
 
     def __init__(self, shared: PartContext, world: DnsWorld, view: LeaderView) -> None:
         self.context, self.table = shared.door.context, shared.directory.hosts
@@ -63,7 +65,8 @@ class DnsBase:
         return self.leader_host() == self.table.host_id
 
     def web_hosts(self) -> list[WebHost]:
-        """List the hosts that serve domains. One that has not named its addresses has its address in the cluster."""
+        """List the hosts that serve domains. For a host that has not announced its addresses, its address in the
+        cluster is used."""
         known = {host.host_id: host for host in (*self.view.dns.hosts, self.own) if host is not None}
         hosts = dict.fromkeys([node.host_id for node in self.view.nodes if node.host_id not in self.view.hosts.workers])
         return [known.get(host) or WebHost(host_id=host, addresses=self._peer_addresses(host)[-1:]) for host in hosts]
@@ -95,7 +98,7 @@ class DnsBase:
         return ()
 
     def ask_hosts(self, hosts: Iterable[str], about: Subject) -> Promise:
-        """Promise the answers that arrive in time, by host."""
+        """Ask these hosts about a subject. The promise resolves to the answers that arrive in time, by host."""
         me, founder = self.context.name, self.view.hosts.founder
         doors = {host: me if host == self.table.host_id else f"{me}@{host or founder}" for host in hosts}
 
@@ -108,7 +111,8 @@ class DnsBase:
     # -- the world
 
     def find_own_addresses(self) -> Promise[None]:
-        """Set `own`. Without a network, the earlier addresses stay."""
+        """Look up this host's addresses, and store them in `own`. If the network is down, the earlier addresses are
+        kept."""
 
         def remember(host: WebHost) -> None:
             if host.addresses:
@@ -118,8 +122,8 @@ class DnsBase:
         return self.call(lambda: self.world.find_addresses(peer)).then(remember)
 
     def probe(self, addresses: Iterable[str]) -> Promise[dict[str, int]]:
-        """Promise the status of the health URL at each address. Many NATs do not forward connections from inside, so
-        a translated address is probed where the cluster reaches its host."""
+        """Probe the health URL at each address, and return a promise of the statuses. Many NATs do not forward
+        connections from inside, so a host behind a NAT is probed at the address at which the cluster reaches it."""
         inner = {
             host.translated: (*self._peer_addresses(host.host_id), *host.addresses[1:], host.translated)[0]
             for host in self.web_hosts()
@@ -140,7 +144,7 @@ class DnsBase:
         return self.questions.ask_leader(DNS_ZONE(name), Unavailable(f"{name} was removed")).then(fetched)
 
     def call(self, function: Callable[[], object]) -> Promise:
-        """Promise the result of a function that blocks."""
+        """Run a blocking function on another thread, and return a promise of its result."""
         if not self._idle_callers:
             self._callers += 1
             self._idle_callers.append(f"dns-caller-{self._callers}")
@@ -171,7 +175,8 @@ class Recurring:
         self.due_s = min(self.due_s, latest_s)
 
     def start_if_due(self, now_s: float, pause_s: float, action: Callable[[], Promise]) -> None:
-        """An action that fails, usually for lack of a leader, is due again at once."""
+        """Start the action if it is due and not already running. If it fails, usually for lack of a leader, it is due
+        again at once."""
 
         def ended(result: Promise) -> None:
             self.is_running = False

@@ -1,4 +1,5 @@
-"""Keeps the records of one zone up to date. Hosts that do not lead only check that they could."""
+"""Keeps the records of one zone up to date. Hosts other than the leader's only check that they have access to the
+provider."""
 
 from __future__ import annotations
 
@@ -24,7 +25,7 @@ BACKOFF = Backoff(first_s=(2.0,), longest_s=60.0)
 
 
 class ZoneKeeper:
-    """Lives as long as the zone has the same settings, and this host the same role."""
+    """Maintains the records of one zone. It is replaced when the zone's settings or this host's role change."""
 
     def __init__(self, base: DnsBase, zone: DnsZone) -> None:
         self.zone = zone
@@ -61,7 +62,8 @@ class ZoneKeeper:
         self._calls.start_if_due(now_s, pause_s, lambda: self._claim(plan).then(lambda _: self._exchange(changes)))
 
     def _claim(self, plan: ZonePlan) -> Promise:
-        """The log comes first, so that the next leader recognizes whatever this one writes."""
+        """Record the planned names and addresses in the log before they are written, so that the next leader recognizes
+        every record that this leader writes."""
         if (plan.names, plan.addresses) == (self.zone.names, self.zone.addresses):
             return kept(None)
         claim = ClaimDnsRecords(zone=self.zone.name, names=plan.names, addresses=plan.addresses)

@@ -35,7 +35,7 @@ class ProbeReport(TypedDict):
 
     verdicts: dict[str, Verdict]
     problems: dict[str, str]
-    """Why it cannot use the provider, by zone."""
+    """Why the host cannot use the provider, by zone."""
 
 
 class DnsManager:
@@ -46,7 +46,8 @@ class DnsManager:
         self.base = DnsBase(shared, world, view)
         self._lookups = Lookups(self.base)
         self._keepers: dict[tuple[int, int], ZoneKeeper] = {}
-        """By the zone's index, and the term in which this host leads, or 0."""
+        """The keeper of each zone. The key is the zone's index and the term in which this host leads, or 0 if it does
+        not lead."""
         self._observations: dict[str, Observation] = {}
         self._reports: dict[str, ProbeReport] = {}
         self._verdicts: dict[str, Verdict] = {}
@@ -88,7 +89,8 @@ class DnsManager:
         return self.base.find_own_addresses().then(announce)
 
     def _delay_certificates(self, before: LeaderView) -> None:
-        """An authority that looks for a new domain before it has a record would refuse its certificate."""
+        """Delay the certificates of new domains whose records are still to be created. A certificate authority would
+        refuse a domain that has no record yet."""
         known = {site.domain for site in before.sites}
         for keeper in self._keepers.values():
             new = [name for name in self.base.domains_in(keeper.zone) if name not in known]
@@ -137,7 +139,7 @@ class DnsManager:
     # -- what others learn
 
     def ask_leader(self, about: Subject) -> Promise:
-        """Promise what the leader's host says, or None."""
+        """Ask the leader's host about a subject. The promise resolves to its answer, or to None if there is none."""
         host = self.base.leader_host()
         return kept(None) if host is None else self.base.ask_hosts([host], about).then(lambda got: got.get(host))
 
@@ -156,8 +158,8 @@ class DnsManager:
         return DnsList(metadata={"count": len(records)}, results=records, zones=zones, hosts=hosts)
 
     def _names_to_look_up(self) -> list[str]:
-        """List the names whose addresses no provider tells. Asking for a record that is about to be created would
-        make resolvers remember that it is missing."""
+        """List the names whose addresses no provider reports, so that they have to be resolved. Managed names are left
+        out: looking up a record that is about to be created would make resolvers cache its absence."""
         zones = [keeper.zone for keeper in self._keepers.values() if keeper.plan is not None or not keeper.problem]
         told = {domain for zone in zones for domain in self.base.domains_in(zone)}
         aliases = [name for keeper in self._keepers.values() if keeper.plan is not None for name in keeper.plan.aliases]

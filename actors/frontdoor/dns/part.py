@@ -46,7 +46,7 @@ class Dns(Part):
         return self._manager
 
     def problems(self) -> Promise[list[ProblemView]]:
-        """List the problems that the leader's host knows. They never wait for a resolver or a provider."""
+        """List the problems that the leader's host knows. This never waits for a resolver or a provider."""
         return kept([]) if self._manager is None else self._manager.ask_leader("problems").then(lambda of: of or [])
 
     @handles(AskAboutDns)

@@ -21,7 +21,8 @@ AGAIN_S = 1.0
 
 
 class Certificates(Part):
-    """Hosts that only run replicas serve no domains, and get no keys."""
+    """Handles requests about certificates, and passes them to the web server. Hosts that only run replicas serve no
+    domains, and get no keys."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)
@@ -95,7 +96,7 @@ class Certificates(Part):
 
     @handles(AddCertificate)
     def add(self, request: AddCertificate) -> Promise[CertificateView]:
-        """A certificate of the user, which takes the place of an earlier one for the same domain."""
+        """Store a certificate that the user supplies. It replaces an earlier certificate for the same domain."""
         # Only imported when needed, because it takes 16 MiB.
         from ...ingress.domains.supplied import WrongCertificate, read_own
 
@@ -109,7 +110,7 @@ class Certificates(Part):
 
     @handles(RemoveCertificate)
     def remove(self, request: RemoveCertificate) -> Promise[Done]:
-        """All certificates with this name. Domains without one get a new one."""
+        """Remove all certificates with this name. Domains that are left without a certificate get a new one."""
 
         def removed(records: tuple[CertificateRecord, ...]) -> Promise:
             digests = tuple([record.digest for record in records if record.name == request.certificate])

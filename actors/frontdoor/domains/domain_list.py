@@ -46,7 +46,8 @@ class DomainLists(Part):
 
     @handles(ListDomains)
     def describe(self, request: ListDomains) -> Promise[DomainList]:
-        """Asks the leader, and the web servers and engines of all hosts, at the same time."""
+        """List the domains with their states. The leader, and the web servers and engines of all hosts, are queried in
+        parallel."""
         view = self._door.view
         sites = sorted(() if view is None else view.sites, key=lambda site: (site.domain, site.path))
         selected = sites[request.offset : request.offset + request.limit]

@@ -1,4 +1,4 @@
-"""Adds to services where browsers reach them, and why they do not."""
+"""Adds the URLs of their domains to services, and explains why a domain does not answer."""
 
 from __future__ import annotations
 
@@ -81,7 +81,8 @@ class Domains(Part):
         return self._ask_for_reports().then(describe)
 
     def check_claims(self, services: Iterable[tuple[str, ServiceSpec]]) -> None:
-        """Raise Conflict if a service has the domain of the dashboard. A wildcard never gets its requests."""
+        """Raise Conflict if a service claims the domain of the dashboard. A wildcard that covers it is allowed, because
+        it never receives the dashboard's requests."""
         reserved = self._offer.dashboard_domain
         for name, spec in services:
             if any(domain.name == reserved for domain in spec.domains):

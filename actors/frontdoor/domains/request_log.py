@@ -30,21 +30,22 @@ from ..base.questions import Answers
 from ..base.refusals import unknown_service
 
 ANSWER_S = 8.0
-"""A busy host needs seconds to search its whole log."""
+"""How long to wait for a host's answer. A busy host needs seconds to search its whole log."""
 _RECENT_MINUTES = 15
 
 
 class _Progress(msgspec.Struct, kw_only=True):
-    """What the pages have said so far. `unfinished` are the hosts that may have more."""
+    """The state of a reading, carried from one page to the next. `unfinished` are the hosts that may have more
+    lines."""
 
     unfinished: list[str]
     omitted: dict[str, str] = {}
-    """By host and kind."""
+    """Messages about what is missing from the result, by host and kind."""
     has_earlier: bool = False
 
 
 class RequestLog(Part):
-    """Asks the hosts that serve domains, where the cluster is called `cluster`."""
+    """Reads the request logs of the hosts that serve domains. `cluster` is the name by which they know this cluster."""
 
     def __init__(self, shared: PartContext, cluster: str) -> None:
         super().__init__(shared)
@@ -83,7 +84,8 @@ class RequestLog(Part):
     def _merge_pages(
         self, request: DescribeRequests, progress: _Progress, answers: Answers
     ) -> Promise[dict[str, Any]] | dict[str, Any]:
-        """Pass on the lines before which no host can have another. The others are read again for the next page."""
+        """Merge the hosts' pages, up to the time until which every host's log has been read. Later lines are read again
+        for the next page."""
         pages: dict[str, RequestPage] = {
             host: answer.value for host, answer in answers.items() if answer.value is not None
         }

@@ -1,4 +1,5 @@
-"""Reads a deployment in view of who has the web ports: Traefik labels are left to another proxy that has them."""
+"""Adapts a deployment to the owner of the web ports. If another proxy has them, Traefik labels are left to that
+proxy."""
 
 from __future__ import annotations
 
@@ -23,11 +24,11 @@ from ..base.part import Part, PartContext, kept
 from ..base.questions import Answers
 
 ANSWER_S = 2.0
-"""The DomainPublisher only waits for longer while its own web server has the ports."""
+"""How long to wait for the DomainPublisher. It only takes longer while its own web server has the ports."""
 
 
 class WebPorts(Part):
-    """Asks the DomainPublisher of this host."""
+    """Asks this host's DomainPublisher whether another program owns the web ports."""
 
     def __init__(self, shared: PartContext, offer: RuntimeOffer) -> None:
         super().__init__(shared)
@@ -36,8 +37,9 @@ class WebPorts(Part):
     def settle(
         self, stack: str, read: StackSpec, read_without_labels: Callable[[], StackSpec], by: Author
     ) -> Promise[tuple[StackSpec, PortOwner | None]]:
-        """Promise the deployment as it applies here, and who else has the web ports. Fails with NotPermitted if a token
-        for single stacks adds a domain that would need the ports of that owner."""
+        """Return a promise of the deployment as it applies on this host, and of the other owner of the web ports, if
+        there is one. The promise fails with NotPermitted if a token for single stacks adds a domain that would need
+        that owner's ports."""
         if not self._offer.https_port or not any(spec.domains for _, spec in read.services):
             return kept((read, None))
         me, keeps = self._door.context.name, read.inactive
@@ -62,7 +64,8 @@ class WebPorts(Part):
         return self._questions.ask_actors({DOMAIN_PUBLISHER: DOMAIN_PUBLISHER}, message, ANSWER_S).then(answered)
 
     def add_to_plan(self, plan: PlanView, read: StackPlanRequest, owner: PortOwner | None) -> PlanView:
-        """Say that the domains will not be served, instead of where they answer."""
+        """If another program owns the web ports, replace the plan's notes about where domains answer with notes that
+        they will not be served."""
         if owner is None or not (sites := sites_of(read.services)):
             return plan
         closed = [ClosedDomain(service=site.service, domain=_name_of(site), problem=owner.problem) for site in sites]

@@ -83,7 +83,7 @@ class HistoryLists(Part):
 
 
 def _view_event(event: PastEvent, now_ms: int) -> PastEventView:
-    """Decode an event. It is less than a second old if it has no time yet."""
+    """Decode an event. An event without a time is less than a second old, so it gets the current time."""
     at_ms, kind, encoded = event
     data = msgspec.json.decode(encoded)
     node, term = data.pop("node", None), data.pop("term", None)

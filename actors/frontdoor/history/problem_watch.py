@@ -25,11 +25,12 @@ MAX_SILENCE_S = 10.0
 
 
 class _CheckProblems(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door itself: the next check is due."""
+    """Sent by the front door to itself when the next check is due."""
 
 
 class ProblemWatch(Part):
-    """The replicated state knows which problems are open, so a new leader neither repeats nor forgets one."""
+    """Checks the health periodically, and records the changes in the history. The replicated state knows which problems
+    are open, so a new leader neither repeats nor forgets one."""
 
     def __init__(self, shared: PartContext, health: Health) -> None:
         super().__init__(shared)

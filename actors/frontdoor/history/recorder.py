@@ -45,7 +45,8 @@ def forward_events(system: System) -> None:
 
 
 class HistoryRecorder(Part):
-    """Writes at most one log entry per second, and none while nothing happens."""
+    """Adds entries to the history in batches. It writes at most one log entry per second, and none while nothing
+    happens."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)

@@ -41,7 +41,7 @@ Plans = dict[str, UploadPlan]
 
 
 class Uploads(Part):
-    """`has_engine`: whether this host runs containers."""
+    """Handles uploads of images. `has_engine` says whether this host runs containers."""
 
     def __init__(self, shared: PartContext, *, has_engine: bool) -> None:
         super().__init__(shared)
@@ -149,7 +149,8 @@ class Uploads(Part):
         return self._ask_engines(hosts, message, SURVEY_S).then(read) if hosts else kept({})
 
     def _ask_engine(self, host: str, message: Callable[..., Message], within_s: float) -> Promise:
-        """Promise the value of the answer. Fails with Conflict if the engine refuses, and else with Unavailable."""
+        """Send a message to a host's engine, and return a promise of its answer. The promise fails with Conflict if the
+        engine refuses, and with Unavailable if it does not answer."""
 
         def read(answers: Answers) -> Any:
             if host not in answers:

@@ -26,12 +26,13 @@ from .host_lists import list_hosts
 
 ANNOUNCE_S = 0.5
 COPY_S = 10.0
-"""A copy of a host is reported every second while it runs."""
+"""How long a report of a copied host stays valid. While the copy runs, it is reported every second."""
 FIRST_CLUSTER = "0"
 
 
 class AnnounceMove(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door itself: repeat this host's address, which other hosts may not know yet."""
+    """Sent by the front door to itself when it is time to repeat this host's address, which other hosts may not know
+    yet."""
 
 
 class HostCopied(Message, frozen=True, kw_only=True, gc=False):
@@ -62,18 +63,18 @@ class Admission(Part):
         self._table = self._directory.hosts
         self._leaving: dict[str, list[Promise]] = {}
         self._removers: dict[str, Author] = {}
-        """Who has removed these hosts."""
+        """Who requested the removal of each leaving host."""
         self._moving: dict[str, list[str]] = {}
         """Nested clusters that need a leaving host until their nodes have moved to others, by host."""
         self._agreed = self._table.hosts
         """The hosts according to the log."""
         self._moved: dict[HostRecord, HostMoved] = {}
-        """What other hosts have reported since their records in the log. Without their new addresses, there may be no
-        majority that could record these."""
+        """The new addresses that other hosts have reported, by their outdated records in the log. They are used at
+        once, because without them there may be no majority to record them."""
         self._asking: dict[str, None] = {}
         self._is_adding = False
         self._copies: dict[tuple[str, str], float] = {}
-        """The hosts with copied data, each with the address of a copy, and until when this is believed."""
+        """When each report of a copied host expires, by the host's ID and the address of the copy."""
 
     def started(self) -> None:
         self.announce(AnnounceMove())
@@ -128,7 +129,7 @@ class Admission(Part):
 
     @handles(HostCopied)
     def copied(self, copy: HostCopied) -> None:
-        """Tell all hosts, because users may ask any of them."""
+        """Report a copy of this host to all hosts, because users may ask any of them."""
         own = self._table.own
         if own is None:
             return
@@ -138,7 +139,7 @@ class Admission(Part):
         self.moved(message)
 
     def remove(self, request: RemoveHost) -> Promise:
-        """Remove the nodes before the host, because the others ignore a host that has left."""
+        """Remove a host. Its nodes are removed first, because the other hosts ignore a host that has left."""
         host = self._table.hosts.known(resolve_host(self._directory, request.host))
         nodes = self._nodes_of(host.id)
         if self._table.is_worker and host.id != self._table.me:
@@ -188,11 +189,11 @@ class Admission(Part):
         return changed.then(lambda _: JoinCommand(command=table.command(secret)))
 
     def is_leaving(self, host: str) -> bool:
-        """Whether its removal has begun."""
+        """Check whether the removal of a host has begun."""
         return host in self._leaving
 
     def nodes_of(self, host: str) -> dict[str, list[str]]:
-        """The names of its nodes, by cluster."""
+        """Return the names of a host's nodes, by cluster."""
         by_cluster = {FIRST_CLUSTER: [spec.name for spec in self._nodes_of(host)]}
         for cluster, node in self._table.nodes_of(host):
             if cluster != FIRST_CLUSTER:
@@ -203,8 +204,9 @@ class Admission(Part):
         return [spec for spec in self._directory.nodes.values() if self._table.host_of(spec) == host]
 
     def _move_nested(self, host: str) -> None:
-        """If a nested cluster would lose its majority with this host, its nodes there have to move first: drain the
-        nodes below them. Raises Conflict if that is impossible, or if a further cluster has no other nodes."""
+        """Start moving nested nodes off a host if their cluster would lose its majority without it, by draining the
+        nodes that they run on. Raises Conflict if they cannot move, or if a further cluster has nodes on no other
+        host."""
         there, total = Counter(self._clusters_on(host)), Counter(self._clusters_on(None))
         lost = [cluster for cluster, count in there.items() if "." not in cluster and count == total[cluster]]
         moving = [cluster for cluster, count in there.items() if "." in cluster and count * 2 >= total[cluster]]
@@ -252,7 +254,7 @@ class Admission(Part):
                 self._ask(host, commands.RemoveHost(id=host), self._removers[host])
 
     def _left(self, host: str) -> None:
-        """The host is disconnected. This can also be this host."""
+        """Finish the removal of a host that has been disconnected, which may be this host itself."""
         self._moving.pop(host, None)
         self._removers.pop(host, None)
         for promise in self._leaving.pop(host, ()):
@@ -277,7 +279,8 @@ class Admission(Part):
 
     @handles(HostMoved)
     def moved(self, message: HostMoved) -> None:
-        """A host's addresses or version differ from those in the log. Workers only record their own."""
+        """Handle a report that a host's addresses or version differ from the log. Workers only record their own changes
+        in the log."""
         if message.copy_at:
             until = self._door.context.now() + COPY_S
             self._copies |= {(message.id, address): until for address in (message.address, message.copy_at)}
@@ -318,8 +321,8 @@ class Admission(Part):
         self._ask(host.id, command)
 
     def _ask(self, host: str, command: commands.Command, by: Author = NOBODY) -> None:
-        """Send the next command for a host, unless one is already in progress: the request that leads here is
-        repeated."""
+        """Send the next command for a host, unless one is already in progress. Skipping it is safe, because the request
+        that triggers it is repeated."""
         if host in self._asking:
             return
         self._asking[host] = None

@@ -33,7 +33,8 @@ class ServerRestarts(Message, frozen=True, kw_only=True, gc=False):
 
 
 class NodeChanges(Part):
-    """A request is answered once the log has the change, and the Host has started or stopped the node."""
+    """Adds and removes nodes. A request is answered once the change is in the log, and the Host has started or stopped
+    the node."""
 
     def __init__(self, shared: PartContext, settings: ClusterSettings, removal_checks: RemovalChecks) -> None:
         super().__init__(shared)
@@ -43,7 +44,8 @@ class NodeChanges(Part):
 
     @handles(ServerRestarts)
     def announce_restart(self, _: ServerRestarts) -> Promise | None:
-        """Older hosts could not apply it. The nodes of nested clusters end with their server."""
+        """Record in the log that this host's nodes are about to restart. This is skipped if there are older hosts,
+        which could not apply the command, and in nested clusters, whose nodes end with their server."""
         command = commands.AnnounceRestart(nodes=tuple([spec.name for spec in self._directory.here()]))
         if not self._sender.has_rules(Rules.RESTARTS_ARE_ANNOUNCED) or self._directory.spec.parent is not None:
             return None
@@ -117,14 +119,15 @@ class NodeChanges(Part):
         return remove() if request.accept_loss else self._removal_checks.check((node,)).then(remove)
 
     def removed(self, gone: list[NodeSpec]) -> None:
-        """The Host has stopped nodes that have left."""
+        """Answer the removal requests for these nodes, which have left and which the Host has now stopped."""
         for spec in gone:
             for promise in self._removals.pop(spec.name, ()):
                 promise.keep({"status": "ok", "id": spec.name, "address": spec.address})
 
 
 class HostRemoval(Part):
-    """Hosts only leave with data if the user accepts that. Only cluster 0 has hosts."""
+    """Handles requests to remove a host. A host with data is only removed if the user accepts the loss. Only cluster 0
+    has hosts."""
 
     def __init__(self, shared: PartContext, admission: Admission, removal_checks: RemovalChecks) -> None:
         super().__init__(shared)

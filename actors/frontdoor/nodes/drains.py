@@ -21,8 +21,8 @@ from .neighbours import Neighbours
 
 
 class Drains(Part):
-    """Every host follows the visitors of drained hosts, whether or not a client waits, so that all give the same
-    answer."""
+    """Reports the progress of drains. Every host tracks the visitors of drained hosts, whether or not a client is
+    waiting, so that all hosts give the same answer."""
 
     def __init__(self, shared: PartContext, dns: Dns, neighbours: Neighbours) -> None:
         super().__init__(shared)
@@ -42,20 +42,23 @@ class Drains(Part):
         return asked.then(lambda facts: self._read_dns().then(partial(self._judge, facts)))
 
     def _resolve_node(self, text: str) -> str:
-        """A node that is removed while a client waits gets a verdict, too."""
+        """Resolve a node's name. An unknown name is returned unchanged, so that a node that is removed while a client
+        waits still gets a verdict."""
         try:
             return resolve(self._directory, text)
         except UnknownNode:
             return text
 
     def _read_dns(self) -> Promise[DnsList | None]:
-        """The visitors of a single host have nowhere to go, and only cluster 0 decides which hosts take them."""
+        """Return a promise of the DNS records, or of None if they do not matter. With a single host, visitors have
+        nowhere else to go, and only cluster 0 decides which hosts take visitors."""
         if self._door.id != "0" or not self._has_several_hosts():
             return kept(None)
         return kept(DescribeDns()).then(self._dns.describe).then(self._add_simulated_hosts)
 
     def _add_simulated_hosts(self, dns: DnsList) -> DnsList:
-        """Simulated hosts have no DNS, but their drains take as long as those behind a load balancer."""
+        """Add the simulated hosts to the list. They have no DNS, but their drains take as long as those of hosts behind
+        a load balancer."""
         view = self._door.view
         if dns["hosts"] or view is None or not view.sites:
             return dns

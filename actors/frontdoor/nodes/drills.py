@@ -22,7 +22,7 @@ from ..base.questions import Answers
 
 MAX_DRILLS = 100
 MAX_UNDO_S = 120.0
-"""How long the end of a drain is tried, which needs a leader."""
+"""How long to keep trying to undo a drain, which needs a leader."""
 UNDO_AGAIN_S = 1.0
 MAX_START_S = 8.0
 """How long a host may take to prepare its outage."""
@@ -30,8 +30,8 @@ SSH_PORT = 22
 
 
 class DrillLeases(Part):
-    """The runner of a drill keeps renewing a lease that says how to undo its faults. All hosts know it, because the
-    one that was asked may end together with the runner."""
+    """Undoes the faults of a drill when its lease expires. The drill's runner keeps renewing the lease, which says how
+    to undo them. All hosts know the lease, because the host that was asked may fail together with the runner."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)
@@ -64,7 +64,8 @@ class DrillLeases(Part):
             self._questions.later(lease.for_s, partial(self._expire_lease, lease, is_asked=is_asked))
 
     def _expire_lease(self, lease: DrillLease, *, is_asked: bool) -> None:
-        """A host that has only missed the renewals must not end the faults of others."""
+        """Undo the faults of a lease that was not renewed. Unless the runner asked this host directly, it only restores
+        its own links: it may merely have missed the renewals, and must not end the faults of other hosts."""
         if self._leases.get(lease.drill) is not lease:
             return
         context = self._door.context
@@ -79,8 +80,8 @@ class DrillLeases(Part):
         self._undo_drains(lease, dict(lease.nodes), context.now() + MAX_UNDO_S, is_asked=is_asked)
 
     def _undo_drains(self, lease: DrillLease, left: dict[str, Any], until_s: float, *, is_asked: bool) -> None:
-        """Try until the log has the former settings of the nodes that are `left`, or the runner has returned. The
-        first host that succeeds tells the others."""
+        """Restore the former settings of the nodes in `left`, retrying until the log has them or the runner renews its
+        lease. The first host that succeeds tells the others."""
         if self._leases.get(lease.drill) is not lease:
             return
         if not left or self._door.context.now() >= until_s:
@@ -102,7 +103,8 @@ class DrillLeases(Part):
 
 
 class HostOutages(Part):
-    """The kernel of the host ends an outage, so it depends on neither the runner nor any server."""
+    """Takes hosts off the network for a limited time. The host's kernel ends the outage, so that depends on neither the
+    runner nor any server."""
 
     def __init__(self, shared: PartContext, offer: RuntimeOffer) -> None:
         super().__init__(shared)
@@ -136,7 +138,8 @@ class HostOutages(Part):
 
     @handles(TakeHostOut)
     def take_host_out(self, request: TakeHostOut) -> None:
-        """SSH and REST stay open, so that nobody is locked out."""
+        """Block this host's network traffic for the requested time. SSH and REST stay open, so that nobody is locked
+        out."""
         context, table = self._door.context, self._directory.hosts
         assert table.own is not None, "only other hosts send this"
         others = [host.address for host in table.hosts.all if host.id != table.me]

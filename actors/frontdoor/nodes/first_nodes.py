@@ -51,8 +51,8 @@ def nodes_there(
     capacities: Mapping[str, int],
     here: Iterable[NodeSpec],
 ) -> dict[str, NodeSpec]:
-    """The nodes of a new cluster on the other hosts that `other_hosts` has selected. Those on this host have their
-    ports already; if they have none, no node has one."""
+    """Return the specs of a new cluster's nodes on the hosts that `other_hosts` has selected. The local nodes in `here`
+    already have their ports. If they have none, no other node gets one either."""
     taken = {spec.address: spec.port is not None for spec in here}
     have_ports = all(taken.values())
     placed = {}
@@ -71,8 +71,8 @@ def nodes_there(
 
 
 def _ports(hosts: HostTable, cluster: str, host: HostRecord, first: int) -> Iterator[int]:
-    """The ports for a cluster's nodes on another host, which selects others if these are in use there: from the first
-    hundred after its own that has no known node."""
+    """Yield candidate ports for a cluster's nodes on another host. They start at the first range of 100 ports, after
+    the host's own range, that has no known node. If they are in use there, that host selects others."""
     taken = {
         (spec.port - first) // PORTS_A_CLUSTER
         for other, nodes in hosts.elsewhere.items()
@@ -84,7 +84,7 @@ def _ports(hosts: HostTable, cluster: str, host: HostRecord, first: int) -> Iter
 
 
 class NodeOnNewHost(Part):
-    """The first node of a further cluster on this host, unless others have enough."""
+    """Adds the first node of a further cluster on this host, unless the cluster already has nodes on enough hosts."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)

@@ -41,7 +41,7 @@ class Introductions(Part):
 
     @handles(IntroduceHost)
     def meet(self, message: IntroduceHost) -> None:
-        """Connect to the host. Its next view replaces the whole list."""
+        """Connect to an introduced host. The next view from its leader replaces the whole list of hosts."""
         table = self._directory.hosts
         if table.hosts.all and table.hosts.find(message.host.id) is None:
             hosts = replace(table.hosts, all=(*table.hosts.all, message.host))

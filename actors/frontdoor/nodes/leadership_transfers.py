@@ -11,7 +11,8 @@ from ..base.addresses import resolve
 from ..base.part import Part, PartContext, handles
 
 PATIENCE_S = 5.0
-"""A leader gives up after its election timeout and reports that. If it does not, it is lost."""
+"""How long to wait for a transfer. A leader gives up after its election timeout and reports that, so a leader that has
+not answered by then is lost."""
 
 
 class _Transfer:
@@ -32,7 +33,8 @@ class LeadershipTransfers(Part):
 
     @handles(TransferRequest)
     def request(self, request: TransferRequest) -> Promise[TransferView]:
-        """Resolved with the new leader, immediately if the target already leads."""
+        """Start a leadership transfer. The promise resolves to the new leader, immediately if the target already
+        leads."""
         self._directory.hosts.check_controls(self._door.id)
         promise = self._door.context.promise()
         leader = self._claims.leader

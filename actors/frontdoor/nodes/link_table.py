@@ -41,7 +41,8 @@ Matrix = dict[str, dict[str, int]]
 
 
 class ConfigureLink(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door itself: a link that was cut or has a policy of its own has crashed and is restarting."""
+    """Sent by the front door to itself when a link that was cut or had its own policy has crashed, and must be
+    configured again after its restart."""
 
     source: str
     target: str
@@ -200,7 +201,7 @@ class LinkTable(Part):
         self._tell_cuts()
 
     def _tell_cuts(self) -> None:
-        """Let the other hosts know; again and again, as it may be lost on its way."""
+        """Tell the other hosts which links are cut here. The message is repeated, because it may be lost."""
         hosts, now_s = self._directory.hosts, self._door.context.now()
         cuts = tuple([pair for pair in self._directory.cuts if self._directory.is_here(pair[0])])
         if cuts:
@@ -212,7 +213,7 @@ class LinkTable(Part):
 
     @handles(LinksCut)
     def told(self, message: LinksCut) -> None:
-        """What another host says of its links."""
+        """Record which of its links another host reports as cut."""
         nodes, hosts, cuts = self._directory.nodes, self._directory.hosts, self._directory.cuts
         there = {name for name, spec in nodes.items() if hosts.host_of(spec) == message.host}
         for pair in [pair for pair in cuts if pair[0] in there]:
@@ -236,7 +237,7 @@ class LinkTable(Part):
 
     @handles(ConfigureLink)
     def configure(self, message: ConfigureLink) -> None:
-        """Cut a link that should have restarted by now, and set its policy, if they were set before."""
+        """Reapply the cut and the policy that a link had before. The link should have restarted by now."""
         pair = (message.source, message.target)
         if pair in self._directory.cuts:
             self._tell(pair, "cut", lambda _: None)
@@ -320,7 +321,8 @@ class LinkTable(Part):
         return self._all_of(patterns) | named
 
     def _all_of(self, patterns: list[tuple[str, str, int]]) -> dict[Pair, int]:
-        """The links that match the patterns. One that contains a name takes precedence over `* to *`."""
+        """Expand the patterns to a value for each matching link. A pattern that names a node takes precedence over `*
+        to *`."""
         nodes = self._directory.nodes
         changes: dict[Pair, int] = {}
         for source, target, up in sorted(patterns, key=lambda pattern: pattern[:2] != (ANY, ANY)):
