@@ -9,7 +9,8 @@ from .facts import RolloutFacts
 
 
 def add_backups(view: RolloutView, services: Iterable[RolloutFacts | None]) -> None:
-    """A backup that has failed is only a warning. After a failure, name the backups that undo the release."""
+    """Add the services' backups to the verdict. A failed backup is only a warning. If the release has failed, also list
+    the backups that would undo it."""
     for facts in services:
         if facts is None or "backups" not in facts:
             continue

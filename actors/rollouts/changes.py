@@ -19,14 +19,15 @@ Repeats = tuple[type[Unavailable], ...]
 """The errors after which a request is sent again."""
 IDEMPOTENT: Repeats = (NoLeader, QueueFull, TimedOut)
 UNLESS_SENT: Repeats = (NoLeader, QueueFull)
-"""For requests that only fail in these ways before they are on their way to the log."""
+"""For requests that are not idempotent. These errors only occur before a request has been sent to the log."""
 ONCE: Repeats = ()
-"""For requests such as a rollback, where a second one would undo the first. They wait for a leader beforehand."""
+"""Nothing is repeated. For requests such as a rollback, where a second attempt would undo the first. Such requests wait
+for a leader before they are sent."""
 AGAIN_S = 0.1
 
 
 class Connection(NamedTuple):
-    """The way to a cluster, and the clock on which its user waits."""
+    """How to reach a cluster, and the clock that the caller uses for waiting."""
 
     now: Callable[[], float]
     sleep: Callable[[float], object]
@@ -36,7 +37,7 @@ class Connection(NamedTuple):
     """For how long every request waits for a leader. This does not count towards `within`."""
 
     def send_until(self, until_s: float, request: Callable[[], Result], repeats: Repeats) -> Result:
-        """Return the answer to a request, and sit out elections until a certain time. Raises RaftyardError."""
+        """Send a request and return its answer, retrying during elections until `until_s`. Raises RaftyardError."""
         if not repeats and self.now() < until_s:
             with suppress(NotPermitted):  # A token for one stack may not ask.
                 self.send_until(until_s, self.ask_leader, IDEMPOTENT)
@@ -67,7 +68,7 @@ class Change:
 
     @property
     def left_s(self) -> float:
-        """The time that elections have left of `within_s`."""
+        """How much of `within_s` remains after the time spent waiting for a leader."""
         used_s = max(0.0, self._delay_s - self._connection.patience_s)
         return max(0.0, (self.within_s or 0.0) - used_s)
 
@@ -133,7 +134,7 @@ class Change:
 
 
 def make_drain_body(max_parallel: int, deadline_s: float | None, move_volumes: bool) -> dict[str, Any]:
-    """Make the change of a node that drains it."""
+    """Build the request body that drains a node."""
     body: dict[str, Any] = {"availability": "drain"}
     if max_parallel or deadline_s is not None or move_volumes:
         body["drain"] = {"max_parallel": max_parallel, "deadline_s": deadline_s}

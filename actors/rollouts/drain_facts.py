@@ -1,4 +1,4 @@
-"""What the verdict on a drain follows from. Hosts exchange these, so fields are only added."""
+"""The facts on which the verdict on a drain is based. Hosts exchange them, so fields may only be added."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import NotRequired, TypedDict
 from ..responses import DrainedMember
 
 MAX_NEIGHBOURS = 100
-"""A single process can simulate thousands of nodes."""
+"""The list of neighbours is limited, because a single process can simulate thousands of nodes."""
 
 
 class ServiceOnNode(TypedDict):
@@ -48,7 +48,7 @@ class DrainProgress(TypedDict):
     neighbours: list[str]
     """The other nodes of its machine that have replicas."""
     copied: NotRequired[dict[str, str]]
-    """The services with copies, each with why it is not handed over. Empty if it will be."""
+    """The services with copies, each with the reason why it is not handed over. The reason is empty if it will be."""
     taken_over: NotRequired[dict[str, str]]
     """The services in `stays` that need Docker's networks or ports on this host, each with the reason."""
 

@@ -52,7 +52,7 @@ def judge_drains(drains: Sequence[Drain], voters: Sequence[Voter]) -> DrainView:
 
 
 def _judge_drain(drain: Drain, *, ignored: Collection[str]) -> NodeDrain:
-    """The replicas of `ignored` nodes do not speak against a reboot."""
+    """Return the verdict on one drain. Replicas on the `ignored` nodes do not prevent a reboot."""
     facts = drain.facts
     verdict = NodeDrain(
         id=drain.node, state="succeeded", progress="drained", waiting=[], remaining=[], can_reboot=False
@@ -84,7 +84,7 @@ def _find_failure(facts: DrainProgress, label: str) -> tuple[str, str] | None:
 
 
 def _services_with_data(facts: DrainProgress) -> list[str]:
-    """List the services that can only leave with their volumes. Databases with standbys have their own way."""
+    """List the services that can only leave with their volumes. Databases with standbys are handled separately."""
     databases = [member["service"] for member in facts["members"]]
     return [service for service in facts["stays"] if service not in (*databases, *facts.get("taken_over", ()))]
 
@@ -94,7 +94,8 @@ def _staying_services(facts: DrainProgress) -> list[str]:
 
 
 def _list_unfinished(facts: DrainProgress) -> Iterator[DrainReason]:
-    """Say what has yet to happen: primaries are handed over, replicas leave the node, and their successors run."""
+    """Yield what the drain still waits for: primaries to be handed over, replicas to leave the node, and their
+    successors to run."""
     databases = [member["service"] for member in facts["members"]]
     for member in facts["members"]:
         if member["waiting"]:

@@ -1,4 +1,4 @@
-"""What the verdict on a changed service follows from."""
+"""The facts on which the verdict on a changed service is based."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ Fate = Literal["current", "rolled-back", "overtaken"]
 
 
 class Conversion(TypedDict):
-    """Volumes have yet to enter or leave the pool of a stack with copies."""
+    """The state of volumes that still have to enter or leave the pool of a stack with copies."""
 
     progress: str
     problem: NotRequired[ProblemView]
@@ -31,9 +31,9 @@ class Versions(TypedDict):
     current: int
     running: list[int]
     new: list[int]
-    """The current or running versions that the change has brought."""
+    """The current or running versions that the change introduced."""
     releases: NotRequired[list[tuple[int, int]]]
-    """In a stack: each version with the release that has brought it, or 0."""
+    """In a stack: each version with the release that introduced it, or 0."""
 
 
 class DepartureFacts(TypedDict):
@@ -55,7 +55,7 @@ class DepartureFacts(TypedDict):
     """The services for which it was stopped."""
     displaced: dict[str, str]
     is_job: NotRequired[bool]
-    """A job only stays until its run has ended."""
+    """Whether it is a job, which only stays until its run has ended."""
 
 
 class BackupFacts(TypedDict):
@@ -94,14 +94,14 @@ class RolloutFacts(TypedDict):
     monitor_left_s: NotRequired[float]
     """Once all replicas of an update are new and running: the time until it is complete."""
     ending: NotRequired[Ending]
-    """If the service is stopped."""
+    """Only for a stopped service: the replicas that have not ended yet."""
     has_failed_in_rollback: NotRequired[bool]
-    """For a job that a rollback has restored. The rollback continues without it."""
+    """Whether it is a job that a rollback has restored and that has failed. The rollback continues without it."""
     versions: NotRequired[Versions]
     is_held: NotRequired[bool]
     """Whether its new replicas wait for another service."""
     ending_command: NotRequired[str]
-    """For a job whose new version waits for an earlier run."""
+    """For a job whose new version waits for an earlier run: the command that ends that run."""
     stack_rollback: NotRequired[str]
     """The command that undoes the change, if that is a deployment which has left anything to undo."""
     is_changed: NotRequired[bool]
@@ -115,7 +115,7 @@ class RolloutFacts(TypedDict):
     memory_lack: NotRequired[str]
     """Why its update could not start first."""
     backups: NotRequired[BackupFacts]
-    """Only one service of a stack has them."""
+    """The backups of the release. They are only included for one service of a stack."""
     update_age_s: NotRequired[float]
     """The time since its last update or rollback began."""
     release: NotRequired[RolloutRelease]
@@ -123,9 +123,9 @@ class RolloutFacts(TypedDict):
     departures: NotRequired[list[DepartureFacts]]
     """The departures from its stack. Only one of its services has them."""
     removed: NotRequired[list[str]]
-    """With `release`: the services that it has omitted, and that are gone."""
+    """Only present with `release`: the services that the release omitted, and that have been removed."""
     has_unopened_port: NotRequired[bool]
-    """Whether a domain leads to a port on which no replica of this version has listened yet."""
+    """Whether a domain routes to a port on which no replica of this version has listened yet."""
     is_database_starting: NotRequired[bool]
     """Whether it is a new database that runs, but does not listen yet."""
     has_failed_first_start: NotRequired[bool]

@@ -9,7 +9,8 @@ from ..state.specs.domains import Site
 
 
 def guard_digests(sites: Iterable[Site]) -> dict[str, str]:
-    """Sum up the guards of each service that has any, so that hosts can compare them without revealing them."""
+    """Return a digest of the guards of each service that has any, so that hosts can compare them without revealing
+    them."""
     guards: dict[str, list[str]] = {}
     for site in sites:
         if (settings := site.settings) is not None and settings.is_guarded:

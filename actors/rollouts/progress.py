@@ -159,7 +159,8 @@ def describe_remarks(facts: RolloutFacts) -> Iterator[str]:
 
 
 def _read_delays(facts: RolloutFacts) -> tuple[str, str]:
-    """Return what the service and its update wait for. Numbers that change all the time are no progress."""
+    """Return what the service and its update are waiting for. Times are left out, because numbers that change
+    constantly would look like progress."""
     if "delays" in facts:
         return facts["delays"]["service"], facts["delays"]["update"]
     service = facts["service"]

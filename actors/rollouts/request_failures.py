@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from ..programs.proxy.agreed import OVERDUE_S, SLOW_S
 
 WINDOW_S = 8.0
-"""All requests of this time are judged."""
+"""The requests of this many past seconds are all judged."""
 ENOUGH = 5
 """The minimum number of requests to judge. If the window has fewer, earlier ones are added."""
 OLDEST_S = 60.0
@@ -22,9 +22,9 @@ LASTS_S = 2.0
 FEW, FEW_LAST_S = 3, 5.0
 """With little traffic, FEW failures suffice if they are spread over FEW_LAST_S."""
 ENDS_S = 20.0
-"""Requests are not failing after this time without a failure, even if there have been no others since."""
+"""After this time without a failure, requests no longer count as failing, even if no requests have arrived since."""
 LATEST_S = 1.5
-"""Samples of this age describe the present."""
+"""Samples younger than this count as current."""
 
 
 class PathCounts(NamedTuple):
@@ -79,7 +79,8 @@ class Tally(NamedTuple):
 
 
 class Judgement(NamedTuple):
-    """Why a release has failed, or else whether it might yet, so that its update has to wait."""
+    """The result of judging a release: why it has failed, or else whether it may still fail, so that its update has to
+    wait."""
 
     failure: str = ""
     is_in_doubt: bool = False
@@ -101,7 +102,8 @@ def write_sample(sample: Sample, *, with_paths: bool, with_errors: bool) -> Sequ
 
 
 def is_judged(max_failure_ratio: float) -> bool:
-    """Check whether failing requests can fail an update. A maintenance page needs a way past that."""
+    """Check whether failing requests can fail an update. This can be turned off, for example to deploy a maintenance
+    page."""
     return max_failure_ratio < 1
 
 
@@ -170,7 +172,7 @@ def _drop_usual_waits(samples: list[Sample], previous: Sequence[Sample]) -> list
 
 
 def _list_answered(samples: Sequence[Sample], after_s: float = 0.0) -> set[int]:
-    """Return the paths for which a good answer has taken longer than this."""
+    """Return the paths for which a good answer has taken longer than `after_s`."""
     return {counts.path for sample in samples for counts in sample.paths if counts.answer_s > after_s}
 
 
@@ -192,7 +194,7 @@ def _keep_paths(samples: list[Sample], is_kept: Callable[[int], bool]) -> list[S
 
 
 def _take_recent(samples: list[Sample]) -> list[Sample]:
-    """Take the samples of the window, and as many earlier requests as it lacks."""
+    """Return the samples within the window, plus earlier ones if the window has too few requests."""
     recent: list[Sample] = []
     missing = ENOUGH
     for sample in samples:
@@ -239,7 +241,8 @@ def _find_stuck_requests(samples: list[Sample]) -> Tally | None:
 
 
 def _is_to_blame(new: list[Sample], old: list[Sample], failures: Tally) -> bool:
-    """Check that the old version would do better, which it does not if the database of both is down."""
+    """Check whether the old version would do better than the new one. It would not if, for example, their shared
+    database is down."""
     failing_s = max([sample.age_s for sample in _take_recent(new) if sample.failed > sample.good], default=0.0)
     meanwhile = [sample for sample in old if sample.age_s < failing_s - 0.5 and (sample.good or sample.errors)]
     if not meanwhile and not _mostly_fail(_take_requests(new[::-1])):

@@ -27,11 +27,11 @@ _NOT_LISTENING = ("port-pending", "not-listening", "listens-elsewhere")
 _OF_UPDATES = ("update-failed", "rollback-failed", "rolled-back")
 """Problems that may concern another version. They only explain a failure that the facts confirm."""
 _OF_REPLACED = ("port-closed", "start-command-failed")
-"""During an update, these may belong to the replicas that it replaces in order to fix them."""
+"""Problems that, during an update, may belong to the old replicas that the update is meant to fix."""
 _OF_CLIENTS = (*_NOT_LISTENING, "requests-fail")
 """Until the replicas are ready, these problems may belong to the old replicas."""
 _OF_RUNS = ("failed", "crashing")
-"""A change of a cron service does not affect its last run."""
+"""Problems of a cron service's last run, which a change of the service does not affect."""
 _AWAITED = dict.fromkeys(_NOT_LISTENING, "not listening yet") | {
     "guard-pending": "waiting until all hosts have its guards",
     "certificate-pending": "waiting for its certificate",
@@ -132,7 +132,8 @@ class Rollout:
         return verdict
 
     def _find_obstacles(self, facts: RolloutFacts, problems: list[ProblemView], *, is_ready: bool) -> list[ProblemView]:
-        """Select the problems that prevent success. What happened before the change may no longer be true."""
+        """Select the problems that prevent success. Problems from before the change are ignored, because they may be
+        out of date."""
         age_s = max(facts["age_s"], self.judged_s - self._began_s)
         is_cron = facts["service"]["mode"] == "cron"
         ignored = (*_OF_UPDATES, *(() if is_ready else _OF_CLIENTS), *(_OF_RUNS if is_cron else ()))
@@ -144,7 +145,7 @@ class Rollout:
         ]
 
     def _lasting_obstacle(self, service: str, obstacles: list[ProblemView]) -> ProblemView | None:
-        """Return the worst obstacle if it has not passed in the time that its kind is given."""
+        """Return the worst obstacle if it has lasted for the time allowed for its kind (`fails_after_s`)."""
         kind, since_s = self._problem_since.pop(service, ("", 0.0))
         if not obstacles:
             return None
@@ -156,7 +157,8 @@ class Rollout:
 
 
 def _weigh_requests(problem: ProblemView, facts: RolloutFacts | None) -> ProblemView:
-    """Let failing requests only fail a change if none succeeds. `judge_release` has compared the versions already."""
+    """Adjust a `requests-fail` problem so that it only fails a change if no request succeeds. `judge_release` has
+    already compared the versions."""
     if problem["kind"] != "requests-fail" or facts is None:
         return problem
     problem, spec = problem.copy(), facts["service"].get("spec", {})
@@ -174,7 +176,7 @@ def _weigh_requests(problem: ProblemView, facts: RolloutFacts | None) -> Problem
 def _warn_of_older_errors(
     services: Mapping[str, RolloutFacts | None], known: list[ProblemView]
 ) -> Iterator[ProblemView]:
-    """Point out the errors that a release has inherited, if they are too few for the status."""
+    """Warn about errors that began before the release, if they are too few for the status to report."""
     reported = [problem["service"] for problem in known if problem["kind"] == "requests-fail"]
     for name, facts in services.items():
         if facts is not None and facts.get("was_failing") and name not in reported:
@@ -183,8 +185,8 @@ def _warn_of_older_errors(
 
 
 def _with_outcomes(view: RolloutView, services: Mapping[str, RolloutFacts | None]) -> RolloutView:
-    """Complete a failed verdict with what has become of each service. It is only final once the others have come as far
-    as they can, unless another change has taken over."""
+    """Add the outcome for each service to a failed verdict. The verdict is only final once the other services have
+    progressed as far as they can, unless another change has taken over."""
     if any(verdict.get("cause") in ("overtaken", "removed") for verdict in view["services"]):
         return view
     for verdict in view["services"]:
@@ -215,7 +217,7 @@ def judge_removal(services: Sequence[RemovalFacts]) -> RolloutView:
 
 
 def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure | None:
-    """Find a failure that waiting cannot end. If the status reports it, too, its words are used."""
+    """Find a failure that waiting cannot end. If the status reports the same failure, use the status's description."""
     service = facts["service"]
     name, state, message = service["name"], update_state(service), service.get("update", {}).get("message", "")
     reported = {problem["kind"]: problem for problem in problems}
@@ -253,7 +255,8 @@ def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure |
 
 
 def _describe_missing_evidence(facts: RolloutFacts) -> str:
-    """Say what a service whose replicas are ready has yet to show. That it has no problem is not enough."""
+    """Describe the evidence that is still missing for a service whose replicas are ready. The absence of problems is
+    not enough."""
     if facts.get("has_unopened_port"):
         return _AWAITED["port-pending"]
     return "initializing its database" if facts.get("is_database_starting") else ""
@@ -269,7 +272,8 @@ def _describe_failure(cause: str, service: str, sentence: str) -> ProblemView:
 
 
 def _sum_up(services: list[ServiceRollout], problems: list[ProblemView]) -> RolloutView:
-    """Combine the verdicts: a change fails with its first service, and succeeds with its last."""
+    """Combine the services' verdicts. A change fails as soon as one service fails, and succeeds once all have
+    succeeded."""
     view = RolloutView(state="succeeded", is_final=True, message="", services=services, problems=problems)
     if failures := [service["problem"] for service in services if "problem" in service]:
         sentences = dict.fromkeys([f"{problem['sentence']} {problem['reason']}".strip() for problem in failures])

@@ -15,7 +15,7 @@ SPREAD_S = 5.0
 
 
 class Visitors(NamedTuple):
-    """What has yet to happen until visitors have left, and the names whose records will keep pointing at the host."""
+    """What must still happen before visitors have left a host, and the DNS names that will keep pointing at it."""
 
     waiting: tuple[DrainReason, ...] = ()
     staying: tuple[str, ...] = ()
@@ -41,11 +41,12 @@ class LeavingVisitors:
         self._withdrawals = {node: known for node, known in self._withdrawals.items() if node in self._drained_s}
 
     def nodes_in_dns(self) -> list[str]:
-        """List the drained nodes whose hosts have not been seen to be withdrawn."""
+        """List the drained nodes whose hosts are not yet known to have been withdrawn from DNS."""
         return [node for node in self._drained_s if node not in self._withdrawals]
 
     def judge(self, node: str, dns: DnsList, now_s: float) -> Visitors:
-        """Visitors only leave a host if all its nodes are drained, and there is another host."""
+        """Report whether visitors have left a node's host. They only leave if all of its nodes are drained, and there
+        is another host."""
         host = next((host for host in dns["hosts"] if node in host["nodes"]), None)
         if host is None or len(dns["hosts"]) == 1 or not self._is_drained(host):
             self._withdrawals.pop(node, None)

@@ -16,7 +16,7 @@ Verdict = TypeVar("Verdict", "RolloutView", "DrainView")
 MAX_BACKUP_WITHIN_S = 86_400.0
 MIN_PAUSE_S, MAX_PAUSE_S = 0.05, 0.3
 PAUSE_SHARE = 0.04
-"""Between these limits, the pause between questions is this share of the time that has passed."""
+"""The pause between polls is this fraction of the elapsed time, within the limits above."""
 
 
 def versions_in(answers: Iterable[Mapping[str, Any]]) -> tuple[ChangedService, ...]:
@@ -55,7 +55,7 @@ def poll_rollout(
 
 
 def choose_pause_s(passed_s: float) -> float:
-    """Return the time until the next question."""
+    """Return how long to wait before the next poll."""
     return min(max(MIN_PAUSE_S, passed_s * PAUSE_SHARE), MAX_PAUSE_S)
 
 

@@ -20,7 +20,7 @@ class WrongPosition(Exception):
 
 
 class ChannelBuffers:
-    """Used by the session of a channel and by the thread of the replica's end.
+    """The input and output buffers of a channel, shared by its session and the thread of the replica's end.
 
     `changed` is called when the replica's end has news for the client, and not again until the news has been read.
     """
@@ -39,7 +39,7 @@ class ChannelBuffers:
         self._start = self._end = 0
         """The positions at which the buffered output begins and ends."""
         self.exit_code: int | None = None
-        """Set once everything is over."""
+        """None until the channel has ended."""
         self.problem = ""
         """Why there is no exit code of a command."""
 
@@ -159,4 +159,4 @@ class ChannelBuffers:
 
 
 REFUSED = 125
-"""The exit code if there is no command that could have one, as with docker."""
+"""The exit code that is reported if no command could be run, as in docker."""

@@ -21,7 +21,7 @@ from ..interface import EngineAway, EngineRefused
 
 _CHUNK = 1 << 16
 _FIRST_LOOK_MS, _LAST_LOOK_MS = 2, 500
-"""While nothing moves, the replica's end is asked less and less often whether it is over."""
+"""While no data moves, the replica's end is polled for its exit at growing intervals, between these limits."""
 _QUIET_MS, _LONGEST_UNTIL_QUIET_S = 100, 2.0
 KILLED = 137
 """The exit code of a command that was killed."""
@@ -81,7 +81,8 @@ def standard_error(data: bytes) -> list[Part]:
 
 
 class Transfer:
-    """An `OpenEnd`. `open` starts the command, which may take time, in the thread."""
+    """An `OpenEnd` that moves a channel's bytes in a thread. That thread also calls `open` to start the command, which
+    may take time."""
 
     def __init__(self, buffers: ChannelBuffers, open: Callable[[], End]) -> None:
         self._buffers = buffers
@@ -244,7 +245,7 @@ class FileStream:
 
 
 class SocketStream:
-    """A connection, which may be encrypted. `read` is what was read from it before."""
+    """A socket connection, which may be encrypted. `read` contains the bytes that were already read from it."""
 
     def __init__(self, connection: socket.socket, read: bytes = b"") -> None:
         connection.setblocking(False)
@@ -283,8 +284,8 @@ class SocketStream:
             self._connection.shutdown(socket.SHUT_WR)
 
     def _read_until_quiet(self, connection: ssl.SSLSocket) -> None:
-        """Read all that is still arriving, because OpenSSL loses what arrives while it tells the other side about the
-        end."""
+        """Read until no more data arrives, because OpenSSL loses data that arrives while it shuts down the TLS
+        connection."""
         end_s = time.monotonic() + _LONGEST_UNTIL_QUIET_S
         poll = select.poll()
         poll.register(connection, select.POLLIN)

@@ -1,5 +1,5 @@
-"""Copies the data of volumes on other machines: their own Python runs the program, which the engine connects with this
-process through its standard input and output."""
+"""Copies the data of volumes on other machines. The copy program runs with the remote machine's own Python, and the
+engine connects its standard input and output to this process."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .client.sdk_internals import close_attachment, unwrap_socket
 
 PYTHON = "/usr/bin/python3"
 _HEAD = Struct(">4xI")
-"""The engine divides the output into parts with this before each: which stream it is, and the length."""
+"""The header that the engine puts before each frame of output: the stream's number and the frame's length."""
 _START = """
 import base64, runpy, sys
 with open("/run/mirror.zip", "wb") as archive:
@@ -26,7 +26,7 @@ runpy.run_module("mirror", run_name="__main__")
 
 
 def command(role: Role, folder: str) -> list[str]:
-    """Starts the program, which this contains."""
+    """Return the command that starts the program. The program's source is embedded in the command."""
     return [PYTHON, "-S", "-X", "utf8", "-c", _START, pack_sources(SOURCE, ["mirror/*.py"]), role, folder, "-"]
 
 

@@ -49,7 +49,7 @@ class ComposeContainer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def is_anonymous_name(volume: str) -> bool:
-    """Check whether an engine has named this volume, or it belongs to a slot."""
+    """Check whether a volume's name was generated, either by an engine or for a slot."""
     return _ANONYMOUS.fullmatch(volume) is not None
 
 
@@ -65,7 +65,8 @@ def read_compose_containers(rows: Iterable[Mapping[str, Any]]) -> list[ComposeCo
 
 
 def _is_of_service(labels: Mapping[str, str]) -> bool:
-    """Exclude `compose run`, and containers that only have the labels from their image or their spec."""
+    """Check whether labels belong to the container of a Compose service. This excludes `compose run`, and containers
+    that only inherit the labels from their image or their spec."""
     return labels.get(f"{COMPOSE}oneoff") == "False" and "raftyard.task" not in labels
 
 

@@ -19,7 +19,8 @@ from .images.identity import ImageIdentity
 from .labels import LABEL
 
 HOSTNAME = f"{LABEL}hostname"
-"""The label with the host name, which the engine's list lacks. Without it, that is the beginning of the ID."""
+"""The label that stores the host name, which the engine's container list omits. Without the label, the host name is the
+beginning of the ID."""
 LINKED = f"{LABEL}linked"
 """The label with the services to which a container has links, which the engine's list also lacks."""
 MAX_EXPOSED = 65_535
@@ -28,8 +29,9 @@ _EXPOSED = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 
 
 def needs_lasting_hostname(wanted: DesiredReplica) -> bool:
-    """Check whether a replica, with the volumes of its slot, has data that it may store under its host name. Programs
-    that talk to the engine find their own container by Docker's default."""
+    """Check whether a replica needs a stable host name, because it may store data under that name in its slot's
+    volumes. Programs that talk to the engine are excluded: they rely on Docker's default host name to find their own
+    container."""
     spec = wanted.spec
     has_own = spec.hostname or spec.engine_options.uts or spec.network_mode not in ("", "none", "bridge")
     knows_engine = "DOCKER_HOST" in spec.env or any(mount.source.endswith("docker.sock") for mount in spec.volumes)
@@ -87,9 +89,12 @@ def _image_label(image: ImageIdentity, compose_version: str) -> str:
 
 
 def find_unlinked_networks(rows: Iterable[Mapping[str, Any]], wanted: DesiredReplica) -> frozenset[str]:
-    """Find the networks with a replica that has no link to this service, usually because it is older. If the engine
-    knew the service's name there, that replica would get a container's address, which does not survive an update.
-    A service with data accepts that, because backup scripts have to find it."""
+    """Find the networks with a replica that has no link to this service, usually because that replica is older.
+
+    If the engine knew the service's name in such a network, the replica would resolve it to a container's address,
+    which does not survive an update. For a service with data, that risk is accepted and the result is empty, because
+    backup scripts have to find the service.
+    """
     if not wanted.like_compose or written_mounts(wanted.spec):
         return frozenset()
     found: set[str] = set()
@@ -107,14 +112,16 @@ def network_labels(wanted: DesiredReplica, network: str) -> dict[str, str]:
 
 
 def _list_exposed(expose: Iterable[str]) -> Iterator[str]:
-    """Engines take no ranges. Entries that are no ports never had an effect."""
+    """Expand `expose` into single ports, because engines do not accept ranges. Entries that are not ports are skipped;
+    they never had an effect."""
     for found in filter(None, map(_EXPOSED.fullmatch, expose)):
         first, last = int(found[1]), int(found[2] or found[1])
         yield from (f"{port}/{found[3] or 'tcp'}" for port in range(max(first, 1), min(last, 65_535) + 1))
 
 
 def _engine_check(spec: ServiceSpec) -> dict[str, Any] | None:
-    """The engine's verdict is only for others to read. None: the check of the image."""
+    """Build the engine's own health check, whose result is only there for other tools to read. None means the image's
+    check."""
     check = spec.healthcheck
     if check is None:
         return None

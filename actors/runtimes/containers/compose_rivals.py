@@ -25,7 +25,7 @@ Row = Mapping[str, Any]
 
 
 class ComposeRivals:
-    """Asks the engine again whenever its list of replicas may have changed."""
+    """Tracks Compose's containers, and queries the engine again whenever the list of replicas may have changed."""
 
     def __init__(self) -> None:
         self._asked_for: tuple[object, Mapping[str, int]] = None, {}
@@ -35,10 +35,11 @@ class ComposeRivals:
         """See `Observation`."""
 
     def look(self, client: Any, replicas: list[Row], assigned: Mapping[str, int], *, finds_strays: bool) -> list[Row]:
-        """Return the rows of the replicas, followed by the containers that stand in for others in the same form, so
-        that the connector answers for their names. The same object while nothing changes.
+        """Return the rows of the replicas, plus rows in the same form for Compose's containers that stand in for
+        replicas, so that the connector resolves their names. The same list object is returned while nothing changes.
 
-        assigned: how many replicas of each service should run here. Without any, only `finds_strays` asks the engine.
+        `assigned` says how many replicas of each service should run here. If it is empty, the engine is only queried
+        with `finds_strays`.
         """
         if replicas is self._asked_for[0] and assigned == self._asked_for[1]:
             return self._with_replicas

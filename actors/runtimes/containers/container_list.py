@@ -14,20 +14,21 @@ from .client.hanging_calls import CallHangs
 from .stale_rows import Row, correct_row, may_be_stale
 
 _POLL_S = 0.95
-"""A little less than the interval of the Engine, which would otherwise ask for a list of its own in between."""
+"""Slightly shorter than the Engine's polling interval. Otherwise, the Engine would request an extra list in between."""
 _LISTED_S = 0.05
 """The delay before the list is read again after an event, which doubles each time. Docker reports the end of a
 container some tenths of a second before its list does."""
 _SETTLED_S = 3.0
-"""A list that was read this long after the last change is used again."""
+"""A list is only reused if it was read at least this long after the last change."""
 _KEPT_S = 120.0
 """The longest time for which a list is reused, in case an event was lost."""
 _ASKED_S = 7.9
-"""Meanwhile, a short list is requested after this long without any answer, so that an engine that hangs is noticed."""
+"""While the list is reused, a short one is requested after this long without an answer from the engine, to detect a
+hang."""
 _OF_COMMANDS = ("exec", "health_status")
-"""How the events begin that each health check causes. They never change the list."""
+"""The prefixes of the events that every health check causes. These events never change the list."""
 _NEW_HEALTH = "health_status: "
-"""Except for these, which Docker only sends for a change."""
+"""The exception: Docker only sends events with this prefix when the health status changes."""
 
 
 class ContainerList:
@@ -38,7 +39,7 @@ class ContainerList:
         self._label = label
         self.last_rows: list[Mapping[str, Any]] = []
         self.reads = 0
-        """How often the engine was asked, which it is after the events of any container."""
+        """How many times the list was read from the engine. An event of any container causes a read."""
         self._listed_s = -math.inf
         self._event_s = math.inf
         """When the engine last reported a change. Infinite while nobody listens."""
@@ -52,8 +53,8 @@ class ContainerList:
         return is_settled and time.monotonic() <= self._listed_s + _KEPT_S and not (api.is_remote or api.is_podman)
 
     def rows(self, client: Any) -> list[Mapping[str, Any]]:
-        """As the engine lists them. Podman and engines on other machines may lose events, and are always asked. A list
-        that is used again is the same object."""
+        """Return the containers as the engine lists them, or the same list object again if it is still current. Podman
+        and remote engines may lose events, so they are always queried."""
         api, now_s = self._api, time.monotonic()
         if not self.is_current():
             self._listed_s = -math.inf  # After a failure, the next call asks again.

@@ -1,4 +1,4 @@
-"""Creates a container, and replaces it before its start if the engine has made something else of the request.
+"""Creates a container, and replaces it before its start if the engine did not create what was requested.
 
 Only the result shows which image a name meant at that moment, which log options the daemon adds, and which settings it
 discards. A container cannot be changed afterwards, and neither can its labels.
@@ -15,7 +15,7 @@ from .request_body import ContainerRequest
 
 
 def create_container(api: EngineApi, request: ContainerRequest, body: dict[str, Any], name: str) -> str:
-    """Create a container from `body`, which is the request's as adapted to the engine, and return its ID."""
+    """Create a container and return its ID. `body` is the body of the request, adapted to the engine."""
     with api.client() as client:
         answer = client.create_container_from_config(body, name)
         try:

@@ -20,7 +20,7 @@ _MOST_LOGS = 500
 
 
 class _Folders(NamedTuple):
-    """`images` also contains the files that containers write outside of volumes."""
+    """The engine's data directories. `images` also contains the files that containers write outside of volumes."""
 
     root: str
     images: str
@@ -35,7 +35,8 @@ class EngineDisks:
         self._folders: _Folders | None = None
 
     def look(self) -> tuple[Disk, ...]:
-        """Empty if the engine is on another machine, or does not let others see its directories."""
+        """Return the engine's disks. Empty if the engine is on another machine, or its directories are not
+        accessible."""
         if self._folders is None and not self._api.is_remote:
             # A full disk may be why it is away, and is reported for Raftyard's own data.
             with suppress(EngineAway), self._api.client() as client:
@@ -46,7 +47,8 @@ class EngineDisks:
         return self.look_without_asking()
 
     def look_without_asking(self) -> tuple[Disk, ...]:
-        """A frozen engine cannot block this. Empty until `look` has asked the engine for its directories."""
+        """Return the disks without calling the engine, so a frozen engine cannot block this. Empty until `look` has
+        found the directories."""
         return tuple(filter(None, (disk_of(folder) for folder in dict.fromkeys(self._folders or ()) if folder)))
 
     def has_volumes(self, path: str) -> bool:
@@ -54,7 +56,7 @@ class EngineDisks:
         return self._folders is not None and _share_disk(self._folders.root, path)
 
     def uses(self, disk: Disk) -> tuple[tuple[str, int], ...]:
-        """(what, MiB) on this disk. The engine needs some seconds to find out."""
+        """Return what uses this disk, as (category, MiB) pairs. The engine takes several seconds to answer."""
         has_images = self._folders is not None and _share_disk(self._folders.images, disk.path)
         has_volumes = self.has_volumes(disk.path)
         try:

@@ -49,7 +49,8 @@ def slot_names(service: str, stack: str, slot: int, number: int) -> list[str]:
 
 
 def _other_aliases(wanted: DesiredReplica, network: Network) -> list[str]:
-    """List the name of all replicas together, and the names of this one, which the connector derives by itself."""
+    """List the `tasks.` names, which stand for all replicas, and the names of this replica's slot. The connector
+    derives these names by itself."""
     tasks = [f"tasks.{name}" for name in _aliases(wanted, network)]
     return tasks + slot_names(wanted.service, wanted.stack, wanted.slot, compose_number(wanted))
 
@@ -103,7 +104,7 @@ def links_of(wanted: DesiredReplica) -> dict[str, str]:
     """Map the short names of the services in a replica's stack to their full names.
 
     In a network of several stacks, `db` could belong to another stack. Docker looks for a link first, which only
-    applies to this container, and leads to the full name. The other container need not exist yet.
+    applies to this container, and resolves to the full name. The other container need not exist yet.
     """
     prefix = f"{wanted.stack}_"
     return {name.removeprefix(prefix): name for name in wanted.siblings if name.startswith(prefix)}

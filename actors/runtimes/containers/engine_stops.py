@@ -27,7 +27,7 @@ def has_started(state: Mapping[str, Any]) -> bool:
 
 def ended_with_engine(api: EngineApi, state: Mapping[str, Any]) -> bool:
     """Whether the container, described by its `State`, ended before the engine's current start. While the engine runs,
-    the end of a container is noticed within a second, so an earlier one was caused by the stop."""
+    an exit is noticed within a second, so an exit before its start was caused by its shutdown."""
     started, finished = str(state.get("StartedAt", _NEVER)), str(state.get("FinishedAt", _NEVER))
     if started.startswith(_NEVER):
         return False
@@ -37,7 +37,7 @@ def ended_with_engine(api: EngineApi, state: Mapping[str, Any]) -> bool:
 
 
 def stopped_by_client(api: EngineApi, details: Mapping[str, Any]) -> bool:
-    """Check whether a client has had Docker send a container its stop signal. `docker kill` counts as a crash.
+    """Check whether a client has asked Docker to send a container its stop signal. `docker kill` counts as a crash.
 
     Docker remembers its latest events until it ends. It also reports the stops of its own shutdown, but by then it
     takes no new connections, so this raises EngineAway. After a crash, it stops what is left before it has started.
@@ -83,7 +83,7 @@ def seconds_since_start(state: Mapping[str, Any]) -> float:
 
 
 def started_before(state: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
-    """Compare the last starts of two containers."""
+    """Check whether the container with `state` was last started before the `other` one."""
     return _seconds(state["StartedAt"]) < _seconds(other["StartedAt"])
 
 

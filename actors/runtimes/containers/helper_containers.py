@@ -22,7 +22,8 @@ _TRIES, _AGAIN_S = 20, 0.1
 
 
 def _image() -> bytes:
-    """Nothing but directories, and the links of this machine to those in /usr."""
+    """Build the helper image as a tar archive. It only contains directories, and this machine's usual links into
+    /usr."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as archive:
         for name in ("data", "dev", "etc", "proc", "raftyard", "run", "sys", "tmp", "usr", "var"):
@@ -53,8 +54,8 @@ def machine_program(
     capabilities: Iterable[str] = (),
     network: str = "",
 ) -> dict[str, Any]:
-    """The body of `POST /containers/create`. It runs as root with these capabilities only, in /raftyard, and can write
-    only to /run and to what is bound without `:ro`.
+    """Build the body of `POST /containers/create` for a helper. The program runs as root with these capabilities only,
+    in /raftyard, and can write only to /run and to what is bound without `:ro`.
 
     binds: `SOURCE:TARGET[:ro]`, where SOURCE is a path of this machine or the name of a volume; /data and /raftyard are
     free for this. network: `none`, or the name of the engine's default network.
@@ -93,8 +94,8 @@ class HelperExit(NamedTuple):
 
 
 class HelperContainers:
-    """The helper containers of one kind, which have the `label` with the ID of the installation, `home`. Each `body` is
-    a result of `machine_program`."""
+    """Runs helper containers of one kind. Each gets the `label`, whose value is `home`, the ID of the installation.
+    Every `body` argument comes from `machine_program`."""
 
     def __init__(self, api: EngineApi, label: str, home: str) -> None:
         self._api = api
@@ -112,7 +113,7 @@ class HelperContainers:
 
     @contextmanager
     def start(self, body: Mapping[str, Any]) -> Iterator[str]:
-        """The ID of a running container, which is removed at the end."""
+        """Start a container and yield its ID. The container is removed at the end of the block."""
         id = self.create(body)
         try:
             with self._api.client() as client:
@@ -122,7 +123,7 @@ class HelperContainers:
             self.remove(id)
 
     def create(self, body: Mapping[str, Any]) -> str:
-        """The ID of a new container, which the caller starts and removes."""
+        """Create a container and return its ID. The caller starts and removes it."""
         labels = {**body["Labels"], self._label: self._home}
         with self._lock, self._api.client() as client:
             ensure_image(client)
@@ -131,7 +132,8 @@ class HelperContainers:
         return id
 
     def remove(self, id: str) -> None:
-        """Remove a container, also while it runs. Podman refuses this while it is just ending."""
+        """Remove a container, even if it is running. This is retried, because Podman refuses while the container is
+        exiting."""
         self._in_use.pop(id, None)
         for _ in range(_TRIES):
             try:

@@ -1,4 +1,4 @@
-"""Takes this machine off the network for a drill, with firewall entries that the kernel removes after their time."""
+"""Takes this machine off the network for a drill, with firewall entries that the kernel removes when they expire."""
 
 from __future__ import annotations
 

@@ -3,8 +3,10 @@
 LABEL = "raftyard."
 """The prefix of all of them."""
 WARNINGS = f"{LABEL}warnings"
-"""On replicas, with what the engine has discarded or warned about when it created them."""
+"""A label on replicas. It contains what the engine discarded or warned about when it created them."""
 IN_DOCKER_NETWORKS = f"{LABEL}in-docker-networks"
-"""With their stack, on the networks and replicas that are replaced when it leaves Docker's networks."""
+"""A label on the networks and replicas that are replaced when their stack leaves Docker's networks. Its value is the
+stack."""
 KEPT_VOLUMES = f"{LABEL}kept-volumes"
-"""On all containers in Podman, with the anonymous volumes that they mount by name (`client/engine_client.py`)."""
+"""A label on all containers in Podman. It lists the anonymous volumes that they mount by name
+(`client/engine_client.py`)."""

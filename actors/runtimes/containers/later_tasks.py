@@ -21,23 +21,24 @@ _logger = logging.getLogger("raftyard")
 
 
 class LaterTask(msgspec.Struct, frozen=True, kw_only=True):
-    """`since_ns`: when the previous run ended, since 1970. Earlier output belongs to earlier tasks."""
+    """The task that a restarted container belongs to. `since_ns` is when its previous run ended, since 1970. Earlier
+    output belongs to earlier tasks."""
 
     task: int
     node: str
     since_ns: int
     version: int = 0
-    """A restart changes it. 0: that in the labels."""
+    """The version, which a restart changes. 0 means the version in the labels."""
 
 
 class LaterTasks:
-    """By the ID of the container. Its methods can be called by several threads at once."""
+    """The current tasks of restarted containers, by container ID. Safe to use from several threads."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
         self._lock = Lock()
         self.known: Mapping[str, LaterTask] = {}
-        """Another object after each change."""
+        """Replaced by a new object after each change."""
         with suppress(OSError, msgspec.DecodeError):
             self.known = msgspec.json.decode(file.read_bytes(), type=dict[str, LaterTask])
 

@@ -54,7 +54,8 @@ def find_listening(api: EngineApi, ids: tuple[str, ...]) -> dict[str, bool]:
 
 
 def _belongs_to(process: Path, id: str) -> bool:
-    """The number may mean another process here, if the engine runs in a container or a virtual machine."""
+    """Check whether a process belongs to this container. If the engine runs in a container or a virtual machine, the
+    process ID may refer to another process here."""
     try:
         return id.encode() in (process / "cgroup").read_bytes() + (process / "mountinfo").read_bytes()
     except OSError:

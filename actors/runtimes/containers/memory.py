@@ -10,7 +10,7 @@ _MIB = 1024 * 1024
 
 
 def read_used_mib(group: Path) -> int:
-    """Return what the kernel could not reclaim from a cgroup. 0 if that is unknown."""
+    """Return the memory of a cgroup that the kernel cannot reclaim, or 0 if that is unknown."""
     stat = _read_fields(group / "memory.stat")
     names = "active_file", "inactive_file", "slab_reclaimable"
     cache = sum(stat.get(f"total_{name}", stat.get(name, 0)) for name in names)
@@ -19,7 +19,8 @@ def read_used_mib(group: Path) -> int:
 
 
 def read_free_mib(containers: Iterable[Path], meminfo: Path = MEMINFO) -> int | None:
-    """Return what a neighbour of these cgroups could use. The groups above them may have less than the machine."""
+    """Return how much memory is available to a sibling of these cgroups. Their parent groups may have less available
+    than the machine."""
     available_kib = _read_fields(meminfo).get("MemAvailable:")
     free = [] if available_kib is None else [available_kib // 1024]
     for group in dict.fromkeys([parent for container in containers for parent in container.parents]):

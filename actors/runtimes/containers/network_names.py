@@ -16,6 +16,6 @@ def original_name(network: str) -> str:
 
 
 def names_for_older(network: str, names: Iterable[str]) -> list[str]:
-    """The names by which replicas that are also in the original network find one in the successor. The engine knows
-    them; others ask the connector."""
+    """Return the names under which replicas that are still in the original network find a replica in its successor. The
+    engine resolves these names; other replicas ask the connector."""
     return [] if network == original_name(network) else [f"{name}{ON_THIS_HOST}" for name in names]

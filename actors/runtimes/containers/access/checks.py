@@ -40,8 +40,8 @@ class AccessChecks:
     def permit_spec(
         self, spec: ServiceSpec, cluster: str = "0", stack: str | None = None, *, is_preview: bool = False
     ) -> ServiceSpec:
-        """Return the spec with resolved mounts, or raise EngineRefused. Without a `stack`, it is for a backup or a
-        copy, which may use what any stack may. A preview does not ask the engine."""
+        """Return the spec with resolved mounts, or raise EngineRefused. Without a `stack`, the spec is for a backup or
+        a copy, which may use the permissions of any stack. A preview does not ask the engine."""
         if self._api.is_remote:
             refuse_local_paths(spec, self._api.url)
         try:
@@ -86,7 +86,7 @@ class AccessChecks:
 
 
 def _is_hidden(path: str) -> bool:
-    """Check whether the server's user cannot see where a path leads, as in /root."""
+    """Check whether the server's user lacks the permission to resolve a path, such as one in /root."""
     try:
         os.stat(path)
     except OSError as error:

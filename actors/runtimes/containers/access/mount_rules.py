@@ -12,7 +12,7 @@ SOCKETS = ("/run/docker.sock", "/run/podman/podman.sock", "/run/containerd/conta
 
 
 def is_mount_allowed(mount: Mount, source: str, policy: Policy, sockets: list[str]) -> bool:
-    """Whether a mount is allowed that leads to `source`."""
+    """Check whether the policy allows a mount whose resolved path is `source`."""
     if mount.read_only and os.path.normpath(mount.source) in TIME:
         return True
     allowed = [os.path.realpath(directory) for directory in policy.mounts]
@@ -33,7 +33,8 @@ def _is_in(path: str, directory: str) -> bool:
 
 
 def explain_new_link(permission: Permission, source: str, path: str) -> str:
-    """Say that a source of the permission's stack leads to another path than was granted, and what to do."""
+    """Explain that a stack's mount source now resolves to a path other than the granted one, and what to do about
+    it."""
     revoke = command_line("permission", "revoke", permission.stack, cluster=permission.cluster.partition(":")[0])
     return (
         f"{source} now leads to {path}, which the stack may not use: remove the link, or, if you intended it, run "

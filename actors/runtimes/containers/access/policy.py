@@ -22,7 +22,7 @@ from ...permissions import Permission, Policy as Policy
 from .mount_rules import engine_sockets, explain_new_link, hides_socket, is_mount_allowed
 
 MOST_NAMED = 8
-"""The number of paths in a sentence. The setting contains all of them."""
+"""The maximum number of paths named in a message. The suggested setting contains all of them."""
 
 
 def permitted(
@@ -34,9 +34,12 @@ def permitted(
     resolved: Mapping[str, str] | None = None,
     command: str = "",
 ) -> ServiceSpec:
-    """The spec with resolved bind mounts, so that no symbolic link leads out of an allowed directory. `socket` is
-    the engine's socket. `resolved` has the paths that this process cannot follow. Raises EngineRefused with everything
-    that is refused, and with the setting and the `command` that would allow it."""
+    """Check a spec against the policy, and return it with its bind mounts resolved, so that no symbolic link can escape
+    an allowed directory.
+
+    `socket` is the engine's socket. `resolved` supplies the paths that this process cannot resolve itself. Raises
+    EngineRefused, listing everything that is refused, and the setting and the `command` that would allow it.
+    """
     # Each path is resolved once, because what was checked must be what is mounted.
     actual = {mount.source: os.path.realpath(mount.source) for mount in spec.volumes if mount.type == "bind"}
     actual |= resolved or {}
@@ -70,8 +73,8 @@ class Refusal(msgspec.Struct, frozen=True, kw_only=True):
 def refusal_of(
     spec: ServiceSpec, policy: Policy, socket: str, actual: Mapping[str, str], granted: Sequence[Permission] = ()
 ) -> Refusal | None:
-    """Everything in the spec that the policy refuses. None if that is nothing. `actual` contains the resolved paths of
-    bind mounts. Raises EngineRefused if a granted path leads elsewhere now."""
+    """Return everything in the spec that the policy refuses, or None if all is allowed. `actual` contains the resolved
+    paths of bind mounts. Raises EngineRefused if a granted path now resolves to another place."""
     if policy.privileged:
         return None
     names = {permission.name for permission in granted if permission.kind == "privilege"}
@@ -112,8 +115,8 @@ def _listed(parts: Sequence[str]) -> str:
 
 
 def refuse_local_paths(spec: ServiceSpec, url: str) -> None:
-    """Raises EngineRefused for bind mounts on the machine of another engine. The directory may not exist there, and
-    where its links lead cannot be checked from here."""
+    """Raise EngineRefused if the spec has bind mounts, for an engine on another machine. The directory may not exist
+    there, and its symbolic links cannot be checked from here."""
     for mount in spec.volumes:
         if mount.type == "bind":
             raise EngineRefused(

@@ -19,7 +19,7 @@ _PORT = 2375
 """The port that the `docker` command uses if a URL has none, also with TLS."""
 _CERTIFICATES = ("ca.pem", "cert.pem", "key.pem")
 _SSH = re.compile(r"ssh://(\w[\w.-]*@)?(\w[\w.-]*|\[[0-9a-fA-F:]+\])(:\d+)?/?", re.ASCII)
-"""Nothing in it may begin with a hyphen, which `ssh` would take for an option."""
+"""Matches an SSH URL. No part may begin with a hyphen, which `ssh` would take for an option."""
 
 
 class EngineAddress(msgspec.Struct, frozen=True, kw_only=True):

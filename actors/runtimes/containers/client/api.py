@@ -27,7 +27,7 @@ NEWEST_API = "1.51"
 
 
 def version_numbers(version: str) -> tuple[int, ...]:
-    """For comparisons: `Docker 26.1.3` is (26, 1, 3)."""
+    """Parse a version for comparisons: `Docker 26.1.3` becomes (26, 1, 3)."""
     return tuple(map(int, re.findall(r"\d+", version)[:3]))
 
 
@@ -43,15 +43,15 @@ def refusing(api: EngineApi) -> Iterator[Any]:
 
 
 def _cause(error: BaseException) -> str:
-    """The message of the system, which the SDK's errors contain at various depths."""
+    """Return the operating system's error message, which the SDK's errors wrap at various depths."""
     while isinstance(inner := getattr(error, "reason", None) or (error.args or [None])[-1], BaseException):
         error = inner
     return getattr(error, "strerror", None) or str(error)
 
 
 def _agree_on_version(client: Any, offered: str) -> Any:
-    """Use the newest version of the API that both sides know, and return what the engine says about itself. An engine
-    that no longer has ours is asked in its own."""
+    """Use the newest version of the API that both sides know, and return what the engine says about itself. If the
+    engine no longer supports our version, use the engine's."""
     client._version = min(offered, NEWEST_API, key=version_numbers)
     try:
         return client.info()
@@ -104,7 +104,7 @@ class EngineApi:
         self.answered_s = 0.0
         """When the engine last answered a question about a container."""
         self.version = ""
-        """`Docker 20.10.24`, once it has responded."""
+        """The engine's name and version, such as `Docker 20.10.24`. Empty until it has responded."""
         self.newest_api = ""
         """The newest version of the API that it offers, which may be newer than the one in use."""
         self.is_podman = False
@@ -116,9 +116,10 @@ class EngineApi:
         """The program that runs containers, such as `runc`."""
         self.usual_log_driver = ""
         self.lacks_log_rotation = False
-        """Whether a container has shown that its settings do not limit log files (`creation.py`)."""
+        """Whether a container has revealed that the engine's settings do not limit the size of log files
+        (`creation.py`)."""
         self.platform = ""
-        """What its images are for: `linux/amd64`."""
+        """The platform of the engine's images, such as `linux/amd64`."""
         self.publishes_at = ""
         """Where container ports have to be published, because the containers' own addresses cannot be reached from
         here. Empty if they can."""

@@ -8,7 +8,8 @@ from threading import Lock, Thread
 
 
 class DetachedCall:
-    """At most one call at a time. It has to be one that is repeated anyway, because late errors are dropped."""
+    """Runs at most one call at a time in the background. Use it only for calls that are repeated anyway, because late
+    errors are dropped."""
 
     def __init__(self, name: str, patience_s: float) -> None:
         self._name = f"raftyard-{name}"

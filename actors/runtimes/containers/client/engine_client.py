@@ -23,7 +23,7 @@ _INSPECT_S = 2.0
 
 
 class EngineClient(APIClient):  # type: ignore[misc]
-    """The methods have the signatures of the SDK."""
+    """The SDK's client with workarounds for Docker and Podman. Overridden methods keep the SDK's signatures."""
 
     is_podman = False
 
@@ -39,7 +39,7 @@ class EngineClient(APIClient):  # type: ignore[misc]
         return _with_networks(super().inspect_container(container))
 
     def inspect_briefly(self, container: str) -> dict[str, Any]:
-        """Inspect a container for a caller that others wait for. Raises CallHangs."""
+        """Inspect a container with a short timeout, for callers that must not hold up others. Raises CallHangs."""
         with self._hanging_inspections.attempt(container):
             response = self._get(self._url("/containers/{0}/json", container), timeout=_INSPECT_S)
         return _with_networks(self._result(response, True))
@@ -58,8 +58,8 @@ class EngineClient(APIClient):  # type: ignore[misc]
                 self.remove_volume(name)
 
     def _find_own_volumes(self, container: str) -> list[str]:
-        """List the volumes that end with a container. There are none if that is unknown, because it is half removed,
-        or from a version before 0.5.0."""
+        """List the volumes to delete together with a container. The list is empty if they are unknown, because the
+        container is half removed or was created by a version before 0.5.0."""
         try:
             details = self.inspect_container(container)
         except APIError:
@@ -78,6 +78,7 @@ def _mount_sources(config: Mapping[str, Any]) -> list[str]:
 
 
 def _with_networks(container: dict[str, Any]) -> dict[str, Any]:
-    """Podman answers with null, or nothing, for a container without a network."""
+    """Make sure that a container's description has `Networks`. Podman returns null, or omits it, if the container has
+    no network."""
     settings = container.get("NetworkSettings") or {}
     return container | {"NetworkSettings": settings | {"Networks": settings.get("Networks") or {}}}

@@ -18,7 +18,7 @@ class CallHangs(Exception):
 
 @contextmanager
 def noticing_timeouts() -> Iterator[None]:
-    """Raise CallHangs instead of the errors that would mean that the whole engine is away."""
+    """Convert read timeouts to CallHangs, so that they are not taken to mean that the whole engine is unreachable."""
     try:
         yield
     except (import_module("requests").ReadTimeout, import_module("urllib3.exceptions").ReadTimeoutError) as error:
@@ -26,7 +26,7 @@ def noticing_timeouts() -> Iterator[None]:
 
 
 class HangingCalls:
-    """After a timeout, the call is not made for that container for `rest_s`."""
+    """Tracks timeouts of one kind of call. After a timeout, the call is skipped for that container for `rest_s`."""
 
     def __init__(self, rest_s: float) -> None:
         self._rest_s = rest_s

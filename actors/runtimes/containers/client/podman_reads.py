@@ -12,7 +12,8 @@ _REPEATS = 2
 
 
 def repeat_failed_read(response: Any, **options: Any) -> Any:
-    """A response hook of requests. The request was sent with these `options`."""
+    """Repeat a GET that has failed with status 500. This is a response hook for requests; `options` are those of the
+    original request."""
     for _ in range(_REPEATS):
         if response.request.method != "GET" or response.status_code != 500:
             break

@@ -19,8 +19,8 @@ _WITHOUT_FILES = re.compile(
 
 
 def finish_removal(client: Any, reason: str) -> str:
-    """If this is the reason of a failed call, remove the container, so that the next call works. Containers that
-    Raftyard has not created are left to their owner. Returns what to add to the reason."""
+    """Finish removing a half-removed container if `reason` shows that it made a call fail, so that the next call works.
+    Containers that Raftyard has not created are left to their owner. Returns a hint to append to the reason."""
     found = _WITHOUT_FILES.search(reason)
     if found is None:
         return ""

@@ -1,4 +1,5 @@
-"""A pull that can be ended. The SDK's own waits forever, while an engine only stops when its connection closes."""
+"""An image pull that can be cancelled. The SDK's own pull waits forever, and an engine only stops when its connection
+closes."""
 
 from __future__ import annotations
 
@@ -14,7 +15,8 @@ from .sdk_internals import read_json_lines, request, socket_of
 
 PAUSE_S = 0.5
 _MAX_ANSWER_S = 120.0
-"""Before the engine's first answer, there is no socket to close. This ends the thread of an abandoned pull."""
+"""How long to wait for the engine's first answer. Until then there is no socket to close, so this timeout ends the
+thread of an abandoned pull."""
 
 
 def stream_pull(client: Any, query: Mapping[str, str], login: object) -> Generator[dict[str, Any], None, None]:

@@ -8,8 +8,11 @@ from threading import Condition
 
 
 class ContainerTurns:
-    """Docker writes a new name into the folder of a container. If it is deleting that folder, the removal fails, and
-    the container stays in its list as "Removal In Progress"."""
+    """A lock for each container.
+
+    When Docker renames a container, it writes into the container's folder. If it is deleting that folder at the same
+    time, the removal fails, and the container stays listed as "Removal In Progress".
+    """
 
     def __init__(self) -> None:
         self._taken: set[str] = set()
@@ -17,7 +20,7 @@ class ContainerTurns:
 
     @contextmanager
     def take(self, id: str) -> Iterator[None]:
-        """Wait until no other thread has the turn of this container, and keep it during the block."""
+        """Wait until no other thread holds this container's lock, and hold it during the block."""
         with self._changed:
             self._changed.wait_for(lambda: id not in self._taken)
             self._taken.add(id)

@@ -43,7 +43,7 @@ class BackgroundCommand:
         return bytes(self._errors).decode(errors="replace")
 
     def wait(self, timeout_s: float) -> Result | None:
-        """None if it still runs."""
+        """Wait for the command and return its result, or None if it is still running after `timeout_s`."""
         self._reader.join(timeout_s)
         if self._reader.is_alive():
             return None

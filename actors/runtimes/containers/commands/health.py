@@ -29,7 +29,7 @@ class ContainerChecks:
         """Checks that could not be killed, by container. Until they end, no other check is started there."""
 
     def run(self, container: str, check: Healthcheck) -> str:
-        """Empty if the container is healthy, otherwise the problem."""
+        """Run a health check. Return the problem, or an empty string if the container is healthy."""
         overdue = self._overdue.get(container)
         if overdue and read_exit_code(self._api, overdue, wait_s=_ENDS_WITHIN_S) is None:
             return "the previous check is still running"

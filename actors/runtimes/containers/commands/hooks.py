@@ -30,8 +30,8 @@ _decoded = msgspec.json.Decoder(tuple[StartCommand, ...]).decode
 
 
 def hook_labels(options: EngineOptions) -> dict[str, str]:
-    """Record the commands in the container, so that they also run after a restart of this program. Empty labels
-    override the labels of the image, which must not bring privileged commands."""
+    """Return labels that record the hook commands in the container, so that they also run after this program restarts.
+    Empty values override the image's labels, so that an image cannot supply privileged commands."""
     hooks = {POST_START: options.post_start, PRE_STOP: options.pre_stop}
     return {label: _encoded(commands).decode() if commands else "" for label, commands in hooks.items()}
 
@@ -52,7 +52,8 @@ class ContainerHooks:
         self._api = api
         self._problems: dict[str, str] = {}
         self._removed: dict[str, Event] = {}
-        """For containers whose `pre_stop` commands have begun: set once they have been removed."""
+        """An event for each container whose `pre_stop` commands have begun. It is set once the container has been
+        removed."""
 
     def begin(self, container: str, label: str) -> Thread | None:
         """Run the commands in the label of a container that has just started."""
@@ -78,7 +79,8 @@ class ContainerHooks:
     def _stop_after_commands(
         self, container: str, labels: Mapping[str, str], signal: str, send: Callable[[str], None], removed: Event
     ) -> None:
-        """As in Compose, the grace period begins with the signal."""
+        """Run the `pre_stop` commands, send the signal, and kill the container after the grace period. As in Compose,
+        that period begins with the signal."""
         problem = f"it did not finish within {MAX_PRE_STOP_S:g} s"
 
         def run_commands() -> None:
@@ -105,7 +107,7 @@ class ContainerHooks:
             self._problems[container] = problem
 
     def _first_problem(self, container: str, commands: tuple[StartCommand, ...], *, shows_output: bool) -> str:
-        """Run the commands until one fails, and return why it has. The output may contain secrets."""
+        """Run the commands until one fails, and return the reason. The output may contain secrets."""
         for hook in commands:
             problem, output = self._problem_of(container, hook)
             if problem:

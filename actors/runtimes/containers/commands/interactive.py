@@ -74,21 +74,23 @@ class ContainerCommand:
 
 
 def _with_entrypoint(client: Any, container: str, command: tuple[str, ...]) -> tuple[str, ...]:
-    """Put the image's entrypoint before a command, by default the image's. Podman reports a single word as a text."""
+    """Prepend the image's entrypoint to a command, or to the image's default command. Podman reports a single word as a
+    string instead of a list."""
     image = client.inspect_image(client.inspect_container(container)["Image"])["Config"]
     parts = (image.get("Entrypoint") or (), command or image.get("Cmd") or ())
     return tuple([word for part in parts for word in ([part] if isinstance(part, str) else part)])
 
 
 def _refusal(reason: str) -> EngineRefused:
-    """Docker runs a command that does not exist, with a suitable exit code. Podman refuses it."""
+    """Convert the engine's refusal of a command to an error. For a missing command, Docker returns a suitable exit
+    code, whereas Podman refuses the call."""
     if any(words in reason for words in _MISSING):
         return CannotRun(127, reason)
     return CannotRun(126, reason) if any(words in reason for words in _FORBIDDEN) else EngineRefused(reason)
 
 
 def _stream(connection: Any) -> SocketStream:
-    """The connection of a response, whose reader may have read more than its headers."""
+    """Wrap a response's connection as a stream, including any bytes that were buffered along with the headers."""
     plain = unwrap_socket(connection)
     plain.setblocking(False)
     return SocketStream(plain, take_buffered_bytes(connection))

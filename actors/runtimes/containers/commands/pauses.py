@@ -16,12 +16,12 @@ from ...interface import EngineConflict
 from ..client.api import EngineApi, EngineFailure
 
 _CHECKS_S = 10.0
-"""How long a pause waits for health checks to end. One that takes longer has started by then."""
+"""How long a pause waits for health checks to end. A check that takes longer has at least finished starting by then."""
 _TRIES, _AGAIN_S = 100, 0.05
 
 
 class ContainerPauses:
-    """Health checks and pauses of an engine exclude each other."""
+    """Pauses containers, and makes sure that a pause and a health check of the same container do not overlap."""
 
     def __init__(self, api: EngineApi) -> None:
         self._api = api
@@ -33,7 +33,7 @@ class ContainerPauses:
 
     @contextmanager
     def checking(self, id: str) -> Iterator[bool]:
-        """Whether a health check may run in this container now."""
+        """Yield whether a health check may run in this container now. If it may, pauses wait for the block to end."""
         with self._changed:
             may_run = not self._pausing[id]
             self._checks += Counter({id: may_run})
@@ -63,7 +63,8 @@ class ContainerPauses:
                     self._pausing -= Counter(ids)
 
     def _await_starts(self, id: str) -> None:
-        """Users and other programs run commands, too. One that is starting has no process yet."""
+        """Wait until no command is starting in a container, because users and other programs run commands, too. A
+        command that is starting has no process yet."""
         for _ in range(_TRIES):
             with suppress(EngineFailure), self._api.client() as client:  # A command may have ended meanwhile.
                 commands = [
@@ -75,7 +76,7 @@ class ContainerPauses:
         raise EngineConflict("a container cannot be paused, because a command is starting in it")
 
     def unpause(self, ids: Sequence[str] = ()) -> None:
-        """Continue these containers, and any for which that has failed before. Raises EngineAway."""
+        """Unpause these containers, and any that could not be unpaused earlier. Raises EngineAway."""
         self._left_paused |= dict.fromkeys(ids)
         for id in tuple(self._left_paused):
             with suppress(EngineFailure), self._api.client() as client:  # It may have ended, or not be paused.

@@ -1,4 +1,4 @@
-"""Signals to the processes that the engine's exec has started, for which it has no call."""
+"""Sends signals to processes started by the engine's exec. The engine's API has no call for this."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ _STARTS_WITHIN_S = 5.0
 
 
 def send_to_exec(api: EngineApi, container: str, exec_id: str, number: int, mark: str = "") -> None:
-    """Send a signal to a process in a container and its children. All of them have `mark` in their environment, by
-    which a shell in the container finds them if this program cannot reach them itself."""
+    """Send a signal to a command's process and its children. They all have `mark` in their environment, so a shell in
+    the container can find them if this program cannot signal them directly."""
     try:
         pid = _wait_for_pid(api, exec_id)
     except EngineFailure:
@@ -29,8 +29,8 @@ def send_to_exec(api: EngineApi, container: str, exec_id: str, number: int, mark
 
 
 def _wait_for_pid(api: EngineApi, exec_id: str) -> int:
-    """Return the process of a command, or 0 if it has not started. Docker can pass on its first output before it knows
-    the process."""
+    """Return the process ID of a command, or 0 if it has not started. Docker may deliver the first output before it
+    knows the process ID."""
     for state in poll_command(api, exec_id, _STARTS_WITHIN_S):
         if state.get("Pid") or state["ExitCode"] is not None:
             return int(state.get("Pid") or 0)
@@ -38,8 +38,8 @@ def _wait_for_pid(api: EngineApi, exec_id: str) -> int:
 
 
 def _send(container: str, pid: int, number: int) -> bool:
-    """Returns whether there was such a process. If the engine runs on another machine, this ID belongs to a different
-    one here."""
+    """Signal the container's processes in the session of `pid`, and return whether that worked for any. If the engine
+    runs on another machine, `pid` belongs to an unrelated process here."""
     members = [member for member in session_members(pid) if container in _cgroup(member)]
     try:
         for member in members:

@@ -14,7 +14,7 @@ from .pointers import Pointers, Volume, is_convertible
 from .program import MAX_COPY_S, PoolProgram
 
 _OWN_CONTAINERS = tuple(LABEL + name for name in ("home", "backup-of", "copy", "preparation"))
-"""The labels of replicas and helpers, which go away by themselves."""
+"""The labels of replicas and helpers, whose containers are removed automatically."""
 
 
 class Conversions:
@@ -89,7 +89,8 @@ class Conversions:
         return str(volume["Options"]["device"] if is_pointer(volume) else volume["Mountpoint"])
 
     def _check_other_users(self, name: str) -> None:
-        """Docker cannot replace a volume that a container refers to, even a stopped one."""
+        """Raise EngineRefused if a container that is not ours uses the volume. Docker cannot replace a volume that a
+        container refers to, even a stopped one."""
         for container, labels in self._pointers.list_users(name, even_stopped=True).items():
             if self._home not in map(labels.get, _OWN_CONTAINERS):
                 remedy = f"remove it with `docker rm --force {container}`, and deploy again"

@@ -39,7 +39,8 @@ class FenceProcess:
         self._started_s = -_AGAIN_S
 
     def tell_leases(self, leases: Sequence[Lease]) -> None:
-        """The program ends once there are none."""
+        """Send the current leases to the fence program, starting it if necessary. The program exits once there are no
+        leases."""
         fields = {"leases": leases, "at_ms": time.monotonic_ns() // 1_000_000, "program": self._program}
         message = msgspec.json.encode(fields)
         if self._process is not None:
@@ -89,7 +90,7 @@ class FenceProcess:
 
 
 def end_fences(runtimes: Path) -> None:
-    """End the programs of an installation, which do that when their sockets are gone."""
+    """Stop the fence programs of an installation by deleting their sockets, which makes them exit."""
     for file in runtimes.glob(f"pools*/{FOLDER}/{fence.SOCKET}"):
         with suppress(OSError):
             file.unlink()

@@ -17,7 +17,7 @@ Volume = Mapping[str, Any]
 
 
 class Pointers:
-    """Several threads can use them."""
+    """Manages the pointers of pools. Safe to use from several threads."""
 
     def __init__(self, api: EngineApi, home: str, program: PoolProgram) -> None:
         self._api, self._home, self._program = api, home, program
@@ -52,7 +52,8 @@ class Pointers:
 
     @contextmanager
     def changing(self, pool: str, name: str) -> Iterator[None]:
-        """Keep `update` and new replicas away from a volume. After a failure, it gets its pointer back."""
+        """Block `update` and new replicas from using a volume while it is being changed. After a failure, its pointer
+        is restored."""
         with self._lock(pool):
             if name in self._changing:
                 raise _being_changed(name)

@@ -48,7 +48,7 @@ class Description(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PoolRequest(MirrorProgram):
-    """A request in progress. What it writes is framed, so that its end differs from a lost connection."""
+    """A request in progress. Written data is framed, so that its end can be told apart from a lost connection."""
 
     def write(self, data: bytes) -> None:
         super().write(FRAME.pack(b"d", len(data)) + data)
@@ -71,7 +71,8 @@ class PoolProgram:
         """Whether the container is known to have the program of this version."""
 
     def find_obstacle(self) -> str:
-        """Say why the program cannot run on this host. Pools that exist are always tried."""
+        """Return why the program cannot run on this host, or an empty string. If pools already exist, the program is
+        always tried."""
         return "" if self._is_current or self._container.find() else find_obstacle(self._api)
 
     def ask(self, method: str, pool: str, *arguments: object, wait_s: float = MAX_ANSWER_S) -> Any:

@@ -16,7 +16,7 @@ _REMOVE = "remove `copies` from x-raftyard"
 
 
 def find_obstacle(api: EngineApi, cluster: str = "0") -> str:
-    """Return the reason with its remedy, or an empty string."""
+    """Return why this host cannot have pools and how to fix that, or an empty string if it can."""
     if name_on_engine("", cluster):
         return f"copies only work in cluster 0: deploy the stack there, or {_REMOVE}"
     if api.is_remote:

@@ -12,7 +12,7 @@ from .program import MAX_COPY_S, Description, PoolProgram
 
 
 class PoolVolumes:
-    """A pool that does not answer only affects its own volumes."""
+    """Operations on volumes in pools. A pool that does not answer only affects its own volumes."""
 
     def __init__(self, program: PoolProgram, pointers: Pointers, list_pools: Callable[[], list[str]]) -> None:
         self._program, self._pointers, self._list_pools = program, pointers, list_pools
@@ -53,7 +53,7 @@ class PoolVolumes:
         return sizes
 
     def measure_files_mib(self) -> int:
-        """Return what all pools take of the disk."""
+        """Return the disk space that all pools occupy."""
         return sum(self._glance(pool).size_mib for pool in self._list_pools())
 
     def make_room(self, name: str, more_mib: int) -> bool:

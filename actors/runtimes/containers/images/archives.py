@@ -58,7 +58,7 @@ class _Archive:
             self._has_ended.set()
 
     def _put(self, part: bytes) -> bool:
-        """Wait until there is room. Returns False if nobody takes the part any more."""
+        """Queue a part, waiting until there is room. Returns False if nobody is reading parts any more."""
         while not self._is_closed and not self._has_ended.is_set():
             try:
                 self._parts.put(part, timeout=_LOOK_S)
@@ -76,8 +76,8 @@ class _Archive:
 
 
 class ImageReader(_Archive):
-    """Reads the image with this ID, which the archive contains without its names, and without its `shared` lowest
-    layers. A `CopyProgram`."""
+    """A `CopyProgram` that reads the image with this ID. The archive omits the image's names, and its lowest `shared`
+    layers."""
 
     def __init__(self, api: EngineApi, id: str, shared: int) -> None:
         self._id = id
@@ -109,7 +109,7 @@ class ImageReader(_Archive):
 
 
 class ImageWriter(_Archive):
-    """Adds an image to the engine. `convert` makes the archive of what is written, and `finish` is called with the
+    """Adds an image to the engine. `convert` turns the written data into the archive, and `finish` is called with the
     image's ID afterwards. Both can raise EngineRefused. A `CopyProgram`."""
 
     def __init__(
@@ -176,7 +176,7 @@ class ImageWriter(_Archive):
             raise EngineRefused("the engine has not read all of the image")
 
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
-        """Everything has been written, so this waits for the engine."""
+        """Mark the input as complete, and wait for the engine to load the image."""
         if not self._is_complete:
             self._is_complete = True
             self._put(b"")

@@ -1,4 +1,5 @@
-"""Has an engine download an image, with the first login that its registry accepts, for as long as it makes progress."""
+"""Downloads images through an engine. A download uses the first login that the registry accepts, and continues while it
+makes progress."""
 
 from __future__ import annotations
 
@@ -55,7 +56,7 @@ class Downloads:
             _logger.warning("image was pulled although a login failed image=%s reason=%s", image, told)
 
     def _attempt(self, image: str, platform: str, login: Login, progress: Callable[[PullProgress], None]) -> str:
-        """Pull with one login. Returns why that has failed, or nothing."""
+        """Pull with one login. Returns the reason for a failure, or an empty string."""
         layers, changed_s = _Layers(), self._now_s()
         try:
             with closing(self._api.follow_pull(*split(image), platform=platform, login=login.credentials)) as lines:
@@ -105,7 +106,8 @@ class _Layers:
         return all(self._is_done.values())
 
     def note(self, line: dict[str, Any]) -> bool:
-        """Read a message of the engine. Returns whether it is news: the containerd image store repeats itself."""
+        """Record a progress message from the engine. Returns whether it is new, because the containerd image store
+        repeats messages."""
         layer, status, detail = line.get("id", ""), line.get("status", ""), line.get("progressDetail") or {}
         if not line or self._last.get(layer) == (status, detail):
             return False

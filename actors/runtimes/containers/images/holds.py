@@ -15,13 +15,14 @@ from .engine_calls import remove_image
 from .records import ImageRecords
 
 REPOSITORY = "raftyard-kept"
-"""Not the image's own repository, because `docker push --all-tags` would publish the hold."""
+"""The repository of holds. The image's own repository is not used, because `docker push --all-tags` would publish the
+hold."""
 
 _logger = logging.getLogger("raftyard")
 
 
 class ImageHolds:
-    """Does nothing in other image stores, which keep an image that has lost its name."""
+    """Adds and removes holds. Does nothing in other image stores, because they keep an image that has lost its name."""
 
     def __init__(self, api: EngineApi, records: ImageRecords) -> None:
         self._api = api

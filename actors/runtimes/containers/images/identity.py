@@ -21,7 +21,8 @@ class ImageIdentity(msgspec.Struct, frozen=True, kw_only=True):
     name: str = ""
     """The name in the spec, if it means this image now."""
     manifest: str = ""
-    """In Docker's containerd image store, the digest of the manifest that runs. The ID may be an index's."""
+    """In Docker's containerd image store, the digest of the manifest that runs. The ID may be the digest of an index
+    instead."""
 
 
 def identify_image(api: EngineApi, reference: str, name: str, platform: str) -> ImageIdentity:

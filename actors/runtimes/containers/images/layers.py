@@ -20,7 +20,7 @@ def layers_of(image: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def most_shared(layers: Sequence[str], others: Iterable[Sequence[str]]) -> int:
-    """How many of the lowest layers are also the lowest of one of the other images."""
+    """Return the largest number of bottom layers that `layers` shares with any of the other images."""
     return max((count_shared(layers, other) for other in others), default=0)
 
 
@@ -30,7 +30,8 @@ def count_shared(layers: Sequence[str], other: Sequence[str]) -> int:
 
 
 def shared_files(archive: IO[bytes], layers: Sequence[str], shared: int) -> frozenset[str]:
-    """The files of the `shared` lowest layers. A layer that recurs further up is stored once, and still needed."""
+    """Return the archive's files for the lowest `shared` layers. A layer that recurs further up is left out, because it
+    is stored only once and is still needed."""
     with tarfile.open(fileobj=archive, mode="r|", bufsize=CHUNK) as tar:
         for member in tar:
             if member.name == "manifest.json" and (manifest := tar.extractfile(member)) is not None:
@@ -42,7 +43,7 @@ def shared_files(archive: IO[bytes], layers: Sequence[str], shared: int) -> froz
 
 
 def emptied(archive: IO[bytes], files: frozenset[str]) -> Iterator[bytes]:
-    """The archive in parts, with these files empty. Podman demands that they exist."""
+    """Yield the archive in parts, with the contents of these files removed. Podman requires the files to exist."""
     with tarfile.open(fileobj=archive, mode="r|", bufsize=CHUNK) as tar:
         for member in tar:
             content = tar.extractfile(member) if member.isfile() and member.name not in files else None

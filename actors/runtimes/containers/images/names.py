@@ -9,7 +9,7 @@ import msgspec
 
 
 def with_tag(image: str) -> str:
-    """`name` means `name:latest`. Names with a tag or digest, and IDs, are unchanged."""
+    """Add `:latest` to a name without a tag. Names with a tag or digest, and IDs, are returned unchanged."""
     if image.startswith("sha256:") or "@" in image or ":" in image.rpartition("/")[2]:
         return image
     return f"{image}:latest"
@@ -25,7 +25,8 @@ def split(reference: str) -> tuple[str, str]:
 
 
 def full_name(name: str) -> str:
-    """`redis`, `docker.io/redis` and `index.docker.io/library/redis` are `docker.io/library/redis`."""
+    """Expand an image name: `redis`, `docker.io/redis` and `index.docker.io/library/redis` all become
+    `docker.io/library/redis`."""
     first, _, rest = name.partition("/")
     is_registry = "." in first or ":" in first or first == "localhost" or first != first.lower()
     if not rest or not is_registry:
@@ -77,7 +78,7 @@ def is_in_containerd(image: dict[str, Any]) -> bool:
 
 
 def content_of(image: dict[str, Any]) -> str:
-    """Equal for images from which equal containers are created.
+    """Return a digest that is equal for images that produce identical containers.
 
     This is the ID, except in Docker's containerd image store, where the ID names an index. The index also
     contains an attestation, which differs with every build.

@@ -17,7 +17,7 @@ _LOCAL_ANNOTATIONS = ("config.digest", "io.containerd.image.name")
 
 
 def is_made_here(api: EngineApi, reference: str, image: dict[str, Any], *, is_marked: bool) -> bool:
-    """Check whether the digest of an image with this name is unknown to its registry. In doubt, it is not.
+    """Check whether the digest of an image with this name is unknown to its registry. If in doubt, return False.
     `is_marked`: a deployment has found the image under the name of a service with `build`."""
     if not api.has_containerd_store:
         return api.is_podman and is_marked
@@ -40,8 +40,8 @@ def was_pulled(api: EngineApi, reference: str, image: dict[str, Any]) -> bool:
 
 
 def read_tag_time_ms(api: EngineApi, image: dict[str, Any]) -> int:
-    """Return when an image was last built or tagged, or 0. Only Docker's classic store tells: in its containerd store,
-    pulls and our own holds count, too."""
+    """Return when an image was last built or tagged, or 0. Only Docker's classic store reports this reliably: in the
+    containerd store, pulls and our own holds also update the time."""
     time = (image.get("Metadata") or {}).get("LastTagTime")
     if not time or api.has_containerd_store:
         return 0

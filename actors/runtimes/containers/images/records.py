@@ -1,4 +1,5 @@
-"""Which images this home has pulled, and what names meant when it did. Others are never removed."""
+"""Records which images this installation has pulled, and what their names referred to at the time. Other images are
+never removed."""
 
 from __future__ import annotations
 
@@ -15,7 +16,7 @@ _Content = TypeVar("_Content")
 
 
 class ImageRecords:
-    """A file in the home's folder, and three beside it for the names, the builds and the holds."""
+    """Stores the pulled images in `file`, and the names, builds and holds in three files next to it."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
@@ -25,8 +26,8 @@ class ImageRecords:
         self._lock = Lock()
 
     def pulled(self) -> set[str]:
-        """Names, digests and IDs. `NAME ID` is a name that meant this image, and may be the user's by now. `ID PINNED`
-        is an image with the name by which it was pinned."""
+        """Return the recorded names, digests and IDs. An entry `NAME ID` means that the name once referred to this
+        image; the user may have reassigned it since. An entry `ID PINNED` pairs an image with its pinned name."""
         return set(_read(self._file, list[str], []))
 
     def add(self, *entries: str) -> None:
@@ -62,8 +63,12 @@ class ImageRecords:
             _write(self._holds_file, {other: names for other, names in self.holds().items() if other != id})
 
     def other_meaning(self, name: str, pinned: str) -> str | None:
-        """The content that this machine had under the name of a service when the service's pinned image came here
-        from elsewhere. Empty if it had none, and None if the name meant the pinned image."""
+        """Return what the service's image name referred to on this machine when its pinned image arrived from
+        elsewhere.
+
+        The result is the content digest of that other image, an empty string if the name was unused, or None if the
+        name referred to the pinned image.
+        """
         return _read(self._names_file, dict[str, str], {}).get(f"{name} {pinned}")
 
     def set_meaning(self, name: str, pinned: str, content: str | None) -> None:

@@ -1,4 +1,4 @@
-"""With which login images are pulled."""
+"""Chooses the logins with which images are pulled."""
 
 from __future__ import annotations
 
@@ -40,7 +40,8 @@ def list_logins(image: str, logins: Mapping[str, RegistryLogin]) -> Iterator[Log
 
 
 def check_login(client: Any, login: RegistryLogin) -> None:
-    """Have the engine ask the registry. The SDK's own method would also use the login for this client from then on."""
+    """Verify a login by having the engine ask the registry. The SDK's own method is avoided, because it would keep
+    using the login for this client."""
     address = "https://index.docker.io/v1/" if login.registry == DOCKER_HUB else login.registry
     body = {"username": login.username, "password": login.password, "serveraddress": address}
     try:

@@ -53,7 +53,7 @@ _COMPARED = 100
 
 
 class Images:
-    """Implements `RuntimeImages`. `file` stores which images this home has pulled. Others are never removed.
+    """Implements `RuntimeImages`. `file` stores which images this installation has pulled. Others are never removed.
     `list_disks` returns the engine's disks."""
 
     def __init__(self, api: EngineApi, file: Path, list_disks: Callable[[], Iterable[Disk]] = tuple) -> None:
@@ -93,10 +93,10 @@ class Images:
         return tuple(words)
 
     def pin(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = "") -> str:
-        """Pull the image if necessary, and return a name with which every machine gets the same one: `name@sha256:…`.
+        """Pull the image if necessary, and return a name with which every machine gets the same image: `name@sha256:…`.
 
-        An image that was never in a registry has no such name. In this case, its ID is returned, which only this
-        engine knows. If the service's image is already pinned, `name` is that in its spec.
+        An image that was never in a registry has no such name. In this case, its ID is returned, which only this engine
+        knows. If the service's image is already pinned, `name` is the image name in its spec.
         """
         reference = with_tag(spec.image)
         image = self._locate(reference)
@@ -136,7 +136,8 @@ class Images:
                 self._holds.hold(id, id)
 
     def _record_build(self, tag: str, spec: ServiceSpec, image: dict[str, Any]) -> None:
-        """Remember a built image for its removal. Its tag is only ours if the service's own `build` has made it."""
+        """Record a built image, so that it can be removed later. Its tag only counts as ours if the service's own
+        `build` created it."""
         is_ours = spec.force_update == build_mark(image)
         if is_ours or is_built_by_compose(image):
             # Podman forgets the digest once the tag has moved, although a rollback still needs the image.
@@ -168,16 +169,17 @@ class Images:
         return [id for id, _, name in entries if name in pinned]
 
     def _note_meaning(self, name: str, pinned: str, image: dict[str, Any]) -> None:
-        """Remember what the service's name means here now that its pinned image has come from elsewhere, or that this
-        other one stands in for it."""
+        """Record what the service's image name refers to on this machine, after its pinned image has arrived from
+        elsewhere or another image has taken its place."""
         named = self._inspect(name)
         meant = "" if named is None else content_of(named)
         is_same = meant == content_of(image) and pinned_name(name, image) == pinned
         self._records.set_meaning(name, pinned, None if is_same else meant)
 
     def newest(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], pinned: str) -> str:
-        """The image that the name in the spec means now. This is `pinned`, with which the service runs, unless the
-        registry has another one (`pull_policy: always`), or the name was given to another one on this machine."""
+        """Return the image that the name in the spec refers to now. This is `pinned`, the image that the service runs,
+        unless the registry has a different image (`pull_policy: always`), or the name was reassigned on this
+        machine."""
         reference = with_tag(spec.image)
         image = self._inspect(reference)
         before = self._records.other_meaning(reference, pinned)
@@ -195,7 +197,7 @@ class Images:
         return self._name_to_pin(reference, image)
 
     def _is_other(self, reference: str, image: dict[str, Any] | None, pinned: str, before: str | None) -> bool:
-        """Whether the name was given to another image since the service got its own."""
+        """Check whether the name has been reassigned to another image since the service's image was pinned."""
         if image is None or content_of(image) == before or pinned_name(reference, image) == pinned:
             return False
         known = self._locate(pinned)
@@ -245,7 +247,8 @@ class Images:
         )
 
     def _is_from_registry(self, pinned: str, image: dict[str, Any]) -> bool:
-        """Check for proof. Only Docker's classic image store has no digests for images that were built or loaded."""
+        """Check whether an image is known to come from a registry. A digest only proves that in Docker's classic image
+        store, because other stores also have digests for images that were built or loaded."""
         if self._api.is_podman or self._api.has_containerd_store:
             name = pinned_name(pinned, image)
             return "@" in name and name in self._records.pulled()
@@ -299,7 +302,8 @@ class Images:
         return ImageWriter(self._api, hold, archive.convert_parts)
 
     def _find_stored_layers(self, base: str, layers: tuple[str, ...]) -> list[Descriptor]:
-        """The engine only reveals the manifest of an image in its archive."""
+        """Find out how the `base` image's layers are stored. This reads its archive, the only place where the engine
+        reveals the manifest."""
         if not layers:
             return []
         try:
@@ -319,8 +323,8 @@ class Images:
         return ImageWriter(self._api, partial(self.received, id, wanted))
 
     def received(self, id: str, wanted: WantedImage, loaded: str) -> None:
-        """An image that has the ID `id` on another machine was added, here perhaps as `loaded`: Docker's containerd
-        image store has other IDs than the classic one and Podman."""
+        """Record an image that was copied from another machine, where its ID is `id`. Here, its ID may be `loaded`
+        instead, because Docker's containerd image store uses different IDs than the classic store and Podman."""
         image = self._inspect(id) or (self._inspect(loaded) if loaded else None)
         if image is None:
             raise EngineRefused("it was copied, but the engine does not have it")
@@ -349,7 +353,8 @@ class Images:
         return self._known(self._checks, reference, read)
 
     def _known(self, known: dict[str, _Fact], reference: str, read: Callable[[dict[str, Any]], _Fact]) -> _Fact:
-        """What `read` finds out about an image. It is remembered, unless the name may mean another image later."""
+        """Return the result of `read` for an image. It is cached in `known`, unless the name may later refer to another
+        image."""
         if reference in known:
             return known[reference]
         image = self._locate(reference)
@@ -361,7 +366,7 @@ class Images:
         return fact
 
     def _podman_config(self, reference: str) -> dict[str, Any]:
-        """Podman only returns the health check of an image through its own API."""
+        """Fetch an image's configuration through Podman's own API, the only one that includes the health check."""
         with self._api.client() as client:
             answer = client.get(f"{client.base_url}/v4.0.0/libpod/images/{reference}/json", timeout=client.timeout)
             found: dict[str, Any] = answer.json()
@@ -377,7 +382,7 @@ class Images:
             raise EngineRefused(f"image {reference}: {failure}") from failure
 
     def prune(self, needed: frozenset[str]) -> None:
-        """Remove the images that this home has pulled, unless they are `needed`, or a container uses them."""
+        """Remove the images that this installation has pulled, unless they are `needed`, or a container uses them."""
         keep = {with_tag(image) for image in needed}
         digests = {image.rpartition("@")[2] for image in keep}
         # Holds go first, so that the engine still refuses to remove the user's name of an image in use.

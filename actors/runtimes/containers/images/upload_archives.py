@@ -23,12 +23,14 @@ Descriptor = Mapping[str, Any]
 
 
 class UploadArchive:
-    """`stored` describes the layers that are not sent, and is None unless the engine has the containerd image store."""
+    """The archive for one upload. `stored` describes the layers that are not sent, and is None unless the engine has
+    the containerd image store."""
 
     def __init__(self, upload: ImageUpload, stored: Iterable[Descriptor] | None) -> None:
         self._upload = upload
         self._index: dict[str, bytes] = {_path(upload.id): upload.config}
-        """The files that make an image of the layers. They come last, so an interrupted upload adds nothing."""
+        """The metadata files that combine the layers into an image. They come last, so an interrupted upload adds
+        nothing."""
         self.id = upload.id
         """The ID that the engine will give to the image."""
         if stored is None:
@@ -76,8 +78,8 @@ class UploadArchive:
 
 
 def find_stored_layers(archive: IO[bytes], layers: tuple[str, ...]) -> list[Descriptor]:
-    """Describe how the containerd image store has these lowest layers of a saved image. Raises EngineRefused with
-    `is_gone` if it has only unpacked them."""
+    """Return the descriptors under which the containerd image store keeps these bottom layers of a saved image. Raises
+    EngineRefused with `is_gone` if it only has them in unpacked form."""
     files: dict[str, Any] = {}
     with tarfile.open(fileobj=archive, mode="r|", bufsize=CHUNK) as tar:
         for member in tar:

@@ -15,8 +15,8 @@ _EVENT = struct.Struct("iIII")
 
 
 class FolderWatch:
-    """One thread for all folders, from the first one until all have been removed. On other systems, nothing is ever
-    noticed."""
+    """Watches folders with a single thread, which runs as long as any folder is watched. On systems other than Linux,
+    it reports nothing."""
 
     def __init__(self) -> None:
         self._calls: dict[int, Callable[[], None]] = {}
@@ -26,7 +26,8 @@ class FolderWatch:
         self._thread: Thread | None = None
 
     def add(self, folder: Path, call: Callable[[], None]) -> None:
-        """Call this from another thread whenever a file gets its name in this folder, until the folder is removed."""
+        """Invoke `call` from another thread whenever a file is moved or renamed into this folder, until the folder is
+        removed."""
         with self._lock:
             if self._file < 0 and self._is_supported:
                 self._start()

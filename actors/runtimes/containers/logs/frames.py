@@ -27,19 +27,20 @@ SPARE = 16
 parts, and lines of the other stream can be between them."""
 _TIME = re.compile(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+Z ")
 _WHOLE_LINE = re.compile(rb"(.{19})\.(\d{9})Z (.*)\n")
-"""Nearly every frame of Docker."""
+"""Matches a frame with one complete line, which is what Docker nearly always sends."""
 _HEADER = struct.Struct(">BxxxL")
 _STDERR, _ENGINE_ERROR = 2, 3
 _READ_BYTES = 32 << 10
 _MAX_PIECES = 256
-"""A line with more continues as another one, because it is held in memory."""
+"""A line with more pieces is split into several lines, because its pieces are held in memory."""
 _TRIED_TAILS = (128, 8_192)
 _SCAN_S = 600.0
-"""An engine sends nothing while it looks for a time."""
+"""The timeout for reading from a given time. An engine sends nothing while it scans the log for that time."""
 TAIL_S = 2.0
 """How long an engine may search for the last lines, before the whole log is read instead."""
 _SILENT_S = 5.0
-"""How long it may then send nothing. The restart of a crashed replica waits for its last lines."""
+"""How long an engine may stay silent while the whole log is read. The restart of a crashed replica waits for its last
+lines."""
 
 
 def read_logs(
@@ -124,8 +125,8 @@ def _last_lines(client: Any, id: str, since_ns: int, tail: int | None, has_ended
 
 
 def _fetch_since(client: Any, id: str, since_ns: int) -> Iterator[list[Piece]]:
-    """Yield at least the pieces after that time. Docker scans its whole log for a time, but finds the last lines at
-    once, so these are tried first."""
+    """Yield at least the pieces after `since_ns`. Docker scans its whole log to find a time, but finds the last lines
+    at once, so the last lines are tried first."""
     if since_ns > 0:
         for tail in _TRIED_TAILS:
             with closing(_fetch(client, id, 0, tail)) as blocks:
@@ -219,7 +220,7 @@ def _split_rows(text: bytes, is_error: bool) -> list[Piece]:
 
 
 def _pieces(row: bytes, is_error: bool, *, is_whole: bool) -> Iterator[Piece]:
-    """With a terminal, the pieces of a line follow each other without a separator."""
+    """Split a row into its pieces. With a terminal, the pieces of a line follow each other without a separator."""
     while row:
         when, _, text = row.partition(b" ")
         is_cut = len(text) > _PIECE_BYTES and _TIME.match(text, _PIECE_BYTES) is not None
@@ -241,7 +242,7 @@ def nanoseconds(time: str) -> int:
 
 @lru_cache(64)
 def _seconds(time: str) -> int:
-    """Many lines have the same."""
+    """Convert a timestamp to seconds since 1970. This is cached, because many lines share the same second."""
     return int(datetime.fromisoformat(time).timestamp())
 
 

@@ -1,7 +1,7 @@
 """The output of Podman's containers, read from its log files, because its API cuts long lines and the times of lines.
 
 Podman has a single file for each container. When that is full, an empty one takes its place and all earlier output is
-lost. Therefore, each file gets a second name beside it as soon as it is there, under which it remains when it is
+lost. Therefore, each file gets a hard link beside it as soon as it exists, which preserves the file when it is
 replaced. Podman removes the whole folder with the container.
 """
 
@@ -50,7 +50,8 @@ class PodmanLogs:
             self.keep(id)
 
     def keep(self, id: str) -> None:
-        """Give the current file its second name. If it has replaced the previous one, that is now the older one."""
+        """Create the hard link for the current log file. If that file has replaced the previous one, keep the previous
+        one as the older file."""
         file = self._file(id)
         if file is None:
             return

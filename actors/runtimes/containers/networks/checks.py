@@ -64,7 +64,8 @@ def _list_stated(network: Network) -> set[str]:
 
 
 def has_other_settings(found: Mapping[str, Any], wanted: Network, *, is_podman: bool) -> bool:
-    """Check whether a network lacks a setting. What the file does not state may come from the engine's defaults."""
+    """Check whether a network lacks a setting. Extra settings are ignored, because they may come from the engine's
+    defaults."""
     if (bool(found.get("Internal")), found.get("Driver") or "bridge") != (wanted.internal, wanted.driver or "bridge"):
         return True
     if wanted.enable_ipv6 and not found.get("EnableIPv6"):

@@ -12,11 +12,11 @@ from ...supervision import Silence
 from ..client.api import EngineApi, EngineFailure
 
 _OUTSIDE_S = 0.25
-"""How long a question from this machine waits. Engines are not listed meanwhile."""
+"""The timeout for probing a connector from this machine. The engine's containers are not listed in the meantime."""
 _INSIDE_S = 5.0
 """How long a program in the container may take."""
 _ROUND_S = 2.0
-"""The time that a connector had to answer in one round: a second of waiting, and one until the next question."""
+"""The time that a connector had to answer in one round: a second of waiting, and one until the next probe."""
 _REST_S = 12.0
 """Asking from inside costs a hundred times as much, so a connector that only answers there is asked less often."""
 
@@ -45,8 +45,8 @@ def run_inside(api: EngineApi, container: str, python: str, module: str) -> byte
 
 
 class ConnectorPulse:
-    """Whether one connector does its work. `address` is where this machine reaches it, if it can. A firewall may be in
-    the way, so only an answer counts there."""
+    """Checks whether a connector is working. `address` is where this machine can reach it, if at all. A firewall may
+    block that address, so an answer from it counts, but silence does not."""
 
     def __init__(self, api: EngineApi, container: str, python: str, address: str) -> None:
         self._api, self._container, self._python, self._address = api, container, python, address
@@ -59,11 +59,12 @@ class ConnectorPulse:
 
     @property
     def is_frozen(self) -> bool:
-        """Whether it has to be replaced, by the rule for all daemons."""
+        """Whether the connector has been silent for so long that it must be replaced. The same rule applies to all
+        daemons."""
         return self._silence.is_too_long()
 
     def check(self) -> None:
-        """Ask it once."""
+        """Probe the connector once."""
         if self._address and has_pulse(self._address, _OUTSIDE_S):
             self._silence = Silence()
         elif time.monotonic() >= self._rests_until_s:

@@ -54,13 +54,13 @@ _AT_ONCE = 8
 """VXLANs without encryption are opened before they are needed, because a container takes longer to start."""
 _START_S, _TUNNELS_S, _LOOK_S = 60.0, 10.0, 0.05
 _REPORT_WAIT_S = 0.25
-"""A report that takes longer is used at the next look."""
+"""How long to wait for the connector's report. A report that takes longer is used the next time."""
 
 
 class ConnectorReport(msgspec.Struct, frozen=True, kw_only=True):
-    """The last line of its log. `silent`: the numbers of hosts that do not respond. `no_addresses`: why services have
-    no addresses. `serving`: the numbers of hosts with healthy replicas. `cut_off`: the numbers of networks with a
-    service that only other hosts can reach."""
+    """The connector's status, read from the last line of its log. `silent`: the numbers of hosts that do not respond.
+    `no_addresses`: why services have no addresses. `serving`: the numbers of hosts with healthy replicas. `cut_off`:
+    the numbers of networks with a service that only other hosts can reach."""
 
     problem: str = ""
     silent: tuple[str, ...] = ()
@@ -83,33 +83,36 @@ class ConnectorContainer:
         self._folder = folder / "connector"
         self._name = f"raftyard-connector-{home}"
         self._way_out = f"0--{self._name}"
-        """Its own network, through which it reaches other hosts. For this, Docker uses the first one by name."""
+        """The connector's own network, through which it reaches other hosts. Docker routes through the network whose
+        name sorts first."""
         self._dual_way_out = f"{self._way_out}-ipv6"
-        """Takes its place once the connector is in a network with IPv6, because Docker prefers those."""
+        """Replaces `_way_out` once the connector is in a network with IPv6, because Docker prefers such networks."""
         self._written = ""
         self._life = ""
-        """When the connector has started."""
+        """The connector's start time, which identifies its current run."""
         self._tunnels: set[int] = set()
-        """The networks for which it has a VXLAN. It keeps them."""
+        """The networks for which the connector has a VXLAN. It never closes a VXLAN."""
         self._machine_code = ""
         self._has_ipv6_port = False
         self._pulse: ConnectorPulse | None = None
         self._is_given_up = False
         self._gateway = ""
-        """The address of this machine in the connector's own network. Empty if that is on another one."""
+        """The address of this machine in the connector's own network. Empty if the connector is on another machine."""
         self.firewall = EngineFirewall(self._folder / "rules-seen")
         self._reading = DetachedCall("connector-report", _REPORT_WAIT_S)
         self._last_lines: dict[str, str] = {}
-        """The last line that was found in its log, by its life. Empty if the log was emptied before that."""
+        """The last line found in the connector's log, keyed by `_life`. Empty if the log was cleared before it was
+        read."""
 
     @property
     def is_report_late(self) -> bool:
-        """Whether the last `report` was an earlier one, because its log is slow."""
+        """Whether the last `report` returned an older report, because reading the log is slow."""
         return self._reading.is_behind
 
     @property
     def is_report_lost(self) -> bool:
-        """Whether its log was emptied before it was read. It only repeats its report after a change."""
+        """Whether the connector's log was cleared before it was read. The connector only repeats its report after a
+        change."""
         return self._last_lines.get(self._life) == ""
 
     @property
@@ -123,7 +126,7 @@ class ConnectorContainer:
         return self._is_given_up or (self._pulse is not None and self._pulse.is_frozen)
 
     def give_up(self) -> None:
-        """Have it replaced, although it answers."""
+        """Mark the connector for replacement, even though it answers."""
         self._is_given_up = True
 
     def check(self) -> None:
@@ -137,7 +140,8 @@ class ConnectorContainer:
             self.give_up()
 
     def _identify_machine_code(self) -> str:
-        """Return a text that changes with security updates. Empty on another machine, or while Python is missing."""
+        """Return a fingerprint of the machine's files that the connector runs, which changes with security updates.
+        Empty for a remote engine, or while Python is missing."""
         if self._api.is_remote:
             return ""
         try:
@@ -147,7 +151,7 @@ class ConnectorContainer:
             return ""
 
     def _begin_life(self, life: str) -> None:
-        """The connector has started, or was found running."""
+        """Reset the state for a connector that has just started, or was found running."""
         with self._api.client() as client:
             found = client.inspect_container(self._name)
         self._machine_code = found["Config"]["Labels"].get(_MACHINE, "")
@@ -157,7 +161,7 @@ class ConnectorContainer:
         self._life, self.ports, self._tunnels, self._has_ipv6_port = life, set(), set(), False
 
     def reach(self, addresses: SharedAddresses, networks: Mapping[str, NetworkPlace]) -> None:
-        """Have a connector with a port to each network, and with the VXLAN for it."""
+        """Make sure that a connector runs, is connected to each of these networks, and has their VXLANs."""
         life = (not self.needs_successor and self._started(addresses)) or self._start(addresses)
         if life != self._life:
             self._begin_life(life)
@@ -191,7 +195,7 @@ class ConnectorContainer:
             replace_file(self._folder / name, data, mode=PUBLIC)
 
     def report(self) -> ConnectorReport:
-        """What it says about itself."""
+        """Return the connector's latest report about itself."""
         self._reading.run(self._read_log)
         line = self._last_lines.get(self._life)
         try:
@@ -225,7 +229,7 @@ class ConnectorContainer:
                 self._try("remove_container", row["Id"], v=True, force=True)
 
     def _try(self, call: str, *arguments: str, **options: bool) -> None:
-        """What does not exist need not be removed."""
+        """Call a method of the client that removes something, and ignore the error if there is nothing to remove."""
         try:
             with self._api.client() as client:
                 getattr(client, call)(*arguments, **options)
@@ -248,7 +252,8 @@ class ConnectorContainer:
         self.ports.add(name)
 
     def _takes_the_default_route(self, network: str) -> bool:
-        """See `Endpoint.Less` in moby's libnetwork. Published ports move with the route."""
+        """Check whether joining this network would move the connector's default route, and with it the published ports.
+        See `Endpoint.Less` in moby's libnetwork."""
         if self._api.is_podman:
             return False
         with self._api.client() as client:
@@ -256,7 +261,8 @@ class ConnectorContainer:
         return bool(found["EnableIPv6"]) and not found["Internal"]
 
     def _connect_dual_way_out(self) -> None:
-        """Not before it is needed: with its first such network, Docker makes the machine a router for IPv6."""
+        """Connect the connector to its own IPv6 network. This is only done when needed, because Docker turns the
+        machine into an IPv6 router when it creates its first such network."""
         unique = sha256(self._home.encode()).hexdigest()  # as in RFC 4193
         ipam = {"Driver": "default", "Config": [{"Subnet": f"fd{unique[:2]}:{unique[2:6]}:{unique[6:10]}::/64"}]}
         with self._api.client() as client:
@@ -276,7 +282,7 @@ class ConnectorContainer:
             return b""
 
     def _started(self, addresses: SharedAddresses) -> str:
-        """When the connector has started. Empty if it does not run, or is one of an older version."""
+        """Return the connector's start time, or an empty string if it is not running or has an older version."""
         try:
             with self._api.client() as client:
                 # One that is known to run is not worth a long wait, during which no replica could start.
@@ -322,8 +328,8 @@ class ConnectorContainer:
         return id
 
     def _hand_over(self, successor: str) -> None:
-        """Give the successor the open connections of the previous connector, if that still runs. The program for this
-        is the new one, which older versions do not have."""
+        """Give the successor the open connections of the previous connector, if that is still running. The new
+        version's program does this, because older versions do not include it."""
         with suppress(EngineFailure, OSError):
             with self._api.client() as client:
                 found = client.inspect_container(self._name)
@@ -335,7 +341,8 @@ class ConnectorContainer:
                 self._write(successor, {FLOWS_FILE: flows})
 
     def _start(self, addresses: SharedAddresses) -> str:
-        """Packets wait from the removal of the previous connector until the new one has joined their networks."""
+        """Start a new connector in place of the previous one, and return its start time. Packets are delayed from the
+        removal of the previous connector until the new one has joined their networks."""
         successor = self._prepare_successor(addresses)
         self._hand_over(successor)
         self._remove_containers(but=successor)
@@ -376,7 +383,8 @@ def _read_program() -> dict[str, bytes]:
 
 
 def _compile(folder: Path) -> None:
-    """The connector cannot store bytecode, and would keep a megabyte from compiling. It also works without any."""
+    """Compile the connector's program in advance. The connector cannot store bytecode, and compiling would leave it
+    using an extra megabyte. It also works without bytecode."""
     with suppress(OSError):
         subprocess.run([sys.executable, "-I", "-S", "-m", "compileall", str(folder)], capture_output=True, check=False)
 

@@ -1,4 +1,4 @@
-"""The connector as the request that creates its container.
+"""Builds the requests that create the connector's container and its helpers.
 
 It runs the Python and the network tools of its machine. It may configure nothing but its own network.
 """
@@ -24,9 +24,11 @@ from ..helper_containers import machine_program
 from .shared_addresses import SharedAddresses
 
 LABEL = "raftyard.connector"
-"""On connectors, with the ID of their installation. They have none of the labels of replicas."""
+"""The label of connectors. Its value is the ID of their installation. Connectors have none of the labels of
+replicas."""
 FIRST_ID = 5_000_000
-"""The VXLAN of the first network. Docker Swarm counts from 4096, and keeps some even after the machine has left it."""
+"""The VXLAN ID of the first network. Docker Swarm counts from 4096, and keeps some IDs in use even after the machine
+has left the swarm."""
 FOLDER = "/raftyard"
 """Contains the program and its configuration."""
 ADDRESSES = "/data/addresses.json"
@@ -48,7 +50,8 @@ def program_of(folder: Path) -> str:
 
 
 def connector(home: str, folder: Path | None, addresses: SharedAddresses) -> dict[str, Any]:
-    """The connector, which starts again with the engine. On another machine, a volume takes the place of `folder`."""
+    """Build the request for the connector's container, which restarts with the engine. On another machine, a volume
+    takes the place of `folder`."""
     python = _find_python(is_remote=folder is None)
     body = _program(home, python, "-S", "-m", "connector", f"{FOLDER}/wanted.json", ADDRESSES)
     config = body["HostConfig"]
@@ -83,15 +86,18 @@ def _find_python(*, is_remote: bool) -> str:
 
 
 def _filters_each_namespace() -> bool:
-    """Whether bridges pass packets to iptables, with a setting that containers have, too: from Linux 5.3 on."""
+    """Check whether bridges pass packets to iptables, and each container has its own setting for that, as it does from
+    Linux 5.3 on."""
     return version_numbers(os.uname().release) >= (5, 3) and Path("/proc/sys", *_FILTERS.split(".")).exists()
 
 
 def tunnel_opener(home: str, name: str, networks: Iterable[int]) -> dict[str, Any]:
-    """Opens VXLANs without encryption in the connector of this name, unless it has them, and says why it cannot.
+    """Build the request for a helper that opens any missing unencrypted VXLANs in the named connector, and prints the
+    reason if it fails.
 
     A VXLAN keeps sending and receiving where it was created. That has to be the network of the machine: the engine
-    would translate addresses, which takes three times as long."""
+    would translate addresses, which takes three times as long.
+    """
     commands = [
         f"grep -qw {tunnel_name(network)} /proc/1/net/dev || {{ said=$(ip link add {tunnel_name(network)} "
         f"type vxlan id {FIRST_ID + network} dstport {VXLAN_PORT} ttl 64 nolearning proxy noudpcsum 2>&1); "
@@ -102,7 +108,8 @@ def tunnel_opener(home: str, name: str, networks: Iterable[int]) -> dict[str, An
 
 
 def ipv6_opener(home: str, name: str, port: int, *, is_remote: bool) -> dict[str, Any]:
-    """Gives the connector of this name a UDP port of the machine, unless it has it, and says why it cannot."""
+    """Build the request for a helper that gives the named connector a UDP port of the machine if it lacks one, and
+    prints the reason if it fails."""
     python = _find_python(is_remote=is_remote)
     body = _beside_connector(home, name, python, "-S", "-m", "connector.ipv6_relay", str(port))
     body["Env"].append(f"PYTHONPATH={CONNECTOR_ROOT}{FOLDER}")
@@ -110,13 +117,13 @@ def ipv6_opener(home: str, name: str, port: int, *, is_remote: bool) -> dict[str
 
 
 def _beside_connector(home: str, name: str, *command: str) -> dict[str, Any]:
-    """A program in the network of the machine, for which the connector is process 1."""
+    """Build the request for a program that runs in the machine's network, and sees the connector as process 1."""
     body = _program(home, *command)
     body["HostConfig"] |= {"NetworkMode": "host", "PidMode": f"container:{name}"}
     return body
 
 
 def _program(home: str, *command: str) -> dict[str, Any]:
-    """All programs have the same capabilities. Otherwise, newer versions of `ip` cannot open the connector's network
-    namespace."""
+    """Build the request for the connector or a helper. They all get the same capabilities, because newer versions of
+    `ip` cannot open the connector's network namespace otherwise."""
     return machine_program(command, labels={LABEL: home}, capabilities=("NET_ADMIN", "NET_BIND_SERVICE", "NET_RAW"))

@@ -12,7 +12,7 @@ from ..endpoints import slot_names
 from ..labels import LABEL
 
 NAMES = "raftyard.names"
-"""On replicas, with a `ReplicaNames`."""
+"""A label on replicas, which contains a `ReplicaNames`."""
 MEMBER = f"{LABEL}member"
 """On the replicas of a service with standbys."""
 Row = Mapping[str, Any]
@@ -20,29 +20,29 @@ Row = Mapping[str, Any]
 
 
 class ReplicaNames(msgspec.Struct, frozen=True, kw_only=True):
-    """What the connector needs to answer for, and to, a replica."""
+    """What the connector needs to resolve a replica's names, and to answer its DNS queries."""
 
     networks: dict[str, list[str]]
     """The names of its service in each network."""
     links: dict[str, str] = {}
-    """Names that mean another one for this replica: `db` is `shop_db`, even if another stack has a `db`, too."""
+    """Names that this replica resolves as other names: `db` means `shop_db`, even if another stack also has a `db`."""
     dns: list[str] = []
     """Its own DNS servers, for all other names."""
     asks: bool = True
     """Whether it asks the connector. Otherwise, it only finds replicas on this host."""
     local: dict[str, str] = {}
-    """Its networks that end at this host, and why."""
+    """Its networks that only exist on this host, each with the reason."""
     is_internal: bool = False
     """Whether all its networks are internal."""
     hostname: str = ""
     is_direct: bool = False
-    """Whether the names of its service lead to the addresses of replicas."""
+    """Whether the names of its service resolve to the addresses of replicas."""
     aliased: list[str] = []
     """The networks in which the engine also knows its names, for replicas that do not ask the connector."""
 
 
 def told_by(row: Row) -> ReplicaNames:
-    """Replicas that were created before networks could span hosts do not have this label."""
+    """Decode a replica's `NAMES` label. Replicas that were created before networks could span hosts do not have it."""
     told = row["Labels"].get(NAMES)
     return ReplicaNames(networks={}, asks=False) if told is None else msgspec.json.decode(told, type=ReplicaNames)
 
@@ -52,7 +52,7 @@ def cluster_of(row: Row) -> str:
 
 
 def describe(row: Row, told: ReplicaNames, at: dict[str, list[str]]) -> dict[str, Any]:
-    """In the format of `programs/connector/replicas.py`, except for its health and its rank."""
+    """Describe a replica in the format of `programs/connector/replicas.py`, without its health and its rank."""
     service, stack, slot = (row["Labels"][LABEL + name] for name in ("service", "stack", "slot"))
     number = row["Labels"].get(f"{COMPOSE}container-number", "")
     numbered = slot_names(service, stack, int(slot), int(number) if number.isdecimal() else int(slot))
@@ -63,14 +63,17 @@ def describe(row: Row, told: ReplicaNames, at: dict[str, list[str]]) -> dict[str
 
 
 class EngineNames:
-    """Replicas that were started without a connector only ask the engine. While they run, it has to know the names of
-    all replicas in their networks, and it answers with the addresses of replicas before the connector is asked."""
+    """Tracks the networks in which the engine, rather than the connector, has to resolve names.
+
+    Replicas that were started without a connector only query the engine. While they run, the engine has to know the
+    names of all replicas in their networks. It then answers with the replicas' addresses before the connector is asked.
+    """
 
     def __init__(self) -> None:
         self._asking: dict[str, list[str]] = {}
         self._aliased: dict[str, list[str]] = {}
         self._older: dict[str, list[str]] = {}
-        """All have services by network."""
+        """All three map networks to services."""
 
     def add(self, row: Row, told: ReplicaNames, successors: Iterable[str]) -> None:
         """Record a running replica. `successors` are the networks that it joined after its start."""

@@ -21,7 +21,7 @@ EngineNetwork = Mapping[str, Any]
 
 
 class _Ends(Exception):
-    """A network ends at this host. The message says why."""
+    """Raised if a network cannot extend beyond this host. The message says why."""
 
 
 class NetworkPlaces:
@@ -32,13 +32,14 @@ class NetworkPlaces:
         self.has_successors = True
         """Whether this engine can replace networks that were created before they could span hosts."""
         self.local: dict[str, str] = {}
-        """The reasons, by the engine's names."""
+        """Why networks only exist on this host, by their names in the engine."""
 
     def find(
         self, name: str, network: Network, known: Mapping[str, EngineNetwork], agreed: SharedAddresses | None
     ) -> tuple[str, NetworkPlace | None]:
-        """The name of a network in the engine, and its addresses, or None if it only exists on this host. `known` are
-        the engine's networks whose names contain this one. Raises EngineConflict while it has no addresses."""
+        """Return a network's name in the engine, and its addresses. The addresses are None if it only exists on this
+        host. `known` are the engine's networks whose names contain this one. Raises EngineConflict while it has no
+        addresses."""
         here = next((other for other in known if original_name(other) == name != other), name)
         if agreed is None or agreed.mode == "local" or not agreed.is_ready():
             return here, None
@@ -55,7 +56,7 @@ class NetworkPlaces:
 
 
 OLDER = "it was created before networks could span hosts. Remove the stack and deploy it again"
-"""Why a network ends at this host if it cannot be replaced."""
+"""Why a network is limited to this host if it cannot be replaced."""
 
 
 def _find(

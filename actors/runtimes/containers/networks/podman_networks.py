@@ -13,7 +13,7 @@ from typing import Any
 from ..client.api import EngineFailure
 
 RANGE = "raftyard.range"
-"""On networks, with the addresses that replicas get. Podman's compatible API does not tell it."""
+"""A label on networks, with the address range for replicas. Podman's compatible API does not report this range."""
 _BRIDGE, _MTU = "com.docker.network.bridge.name", "com.docker.network.driver.mtu"
 
 
@@ -27,7 +27,8 @@ def create_in_podman(
     internal: bool,
     enable_ipv6: bool,
 ) -> None:
-    """With the same settings as `create_network` of the SDK, whose `client` this is."""
+    """Create a network through Podman's own API. The settings are those of the SDK's `create_network`, and `client` is
+    the SDK's client."""
     pools = ipam["Config"]
     body = {
         "name": name,

@@ -15,7 +15,7 @@ from ....state.nodes.shared_networks import HOST_BITS, NETWORK_BITS
 from ....state.specs.containers import Subnet
 
 _LEAST_BITS = 4
-"""Of the addresses of one host in a given subnet, unless that is very small."""
+"""The minimum number of address bits for each host in a user-specified subnet, unless that subnet is very small."""
 _MOST_PARTS_BITS = NETWORK_BITS - HOST_BITS
 _WIDE_BITS = 8
 
@@ -59,13 +59,15 @@ class NetworkPlace(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def connector(self) -> str:
-        """In a given subnet, it is one of the last ones, because people use the first ones and the very last one."""
+        """The connector's address. In a user-specified subnet, it is near the end, because people use the first
+        addresses and the very last one."""
         return str(self.subnet[-2 - self.me]) if self.given else self._at(2)
 
     @property
     def services(self) -> IPv4Network:
-        """The addresses of services. No host has the number 0. In a given subnet, they are in the part of the last
-        possible host, and in its upper half if that is already the second one."""
+        """The address range for services. It lies in the part of host 0, a number that no host has. In a user-specified
+        subnet, it is the part of the last possible host, or the upper half of that part if there are only two hosts'
+        parts."""
         if not self.given:
             return [*IPv4Network((self.subnet[0], 32 - HOST_BITS)).subnets()][1]
         last = 2 ** _bits_of_parts(self.subnet) - 2
@@ -73,8 +75,8 @@ class NetworkPlace(msgspec.Struct, frozen=True, kw_only=True):
         return part if last > 2 else [*part.subnets()][1]
 
     def ipam(self, subnets: Iterable[Subnet] = ()) -> dict[str, Any]:
-        """The address settings in the engine's format. It gives replicas addresses from this host's part. Raises
-        ValueError if there is none."""
+        """Return the address settings in the engine's format, so that replicas get addresses from this host's part.
+        Raises ValueError if this host has no part."""
         if not self.given:
             replicas = f"{self._at(1 << HOST_BITS - 1)}/{33 - HOST_BITS}"
             pools = [{"Subnet": str(self.subnet), "IPRange": replicas, "Gateway": self._at(1)}]
@@ -110,9 +112,9 @@ def _bits_of_parts(whole: IPv4Network) -> int:
 
 
 def overlapping(subnet: IPv4Network, routes: str, *, ignores_wide: bool = False) -> IPv4Network | None:
-    """The first network that this machine already uses and that has addresses of the subnet. `routes` is the content of
-    `/proc/net/route`. With `ignores_wide`, a route that sends all of 10.0.0.0/8 or more to a router only stands for
-    that router: like a default route, it does not say which addresses exist."""
+    """The first network that this machine already uses and that overlaps the subnet. `routes` is the content of
+    `/proc/net/route`. With `ignores_wide`, a route that sends a range as large as 10.0.0.0/8 or larger to a router only
+    counts as that router's address: like a default route, it does not say which addresses exist."""
     for line in routes.splitlines()[1:]:
         _, target, gateway, _, _, _, _, mask, *_ = line.split()
         first, router, bits = (int.from_bytes(bytes.fromhex(word)[::-1]) for word in (target, gateway, mask))
@@ -150,7 +152,7 @@ class SharedAddresses(Protocol):
     """Whether this is the only engine of a server that others cannot join. Its connector only provides addresses."""
 
     def is_ready(self) -> bool:
-        """Whether all hosts know networks that span them."""
+        """Whether all hosts support networks that span hosts."""
         ...
 
     def has_others(self) -> bool:
@@ -182,5 +184,5 @@ class SharedAddresses(Protocol):
         ...
 
     def release(self, network: str) -> None:
-        """The network does not exist here."""
+        """Tell the cluster that this network no longer exists on this host."""
         ...
