@@ -79,7 +79,7 @@ from .transport.host_table import HostTable, ReplicaSign
 
 
 class _Reconcile(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: run one round of the control loop, however many changes there were."""
+    """Sent by the node to itself: run one round of the control loop, however many changes there were."""
 
 
 class Node(Member):
@@ -222,7 +222,7 @@ class Node(Member):
         self.context.stop()
 
     def on_membership_changed(self) -> None:
-        """Report new voters and learners, if this node leads. The other nodes learn of them through the log."""
+        """Report new voters and learners, if this node is the leader. The other nodes learn of them through the log."""
         if self.loop is not None:
             membership = self.raft.membership.names
             self.context.emit(
@@ -374,7 +374,7 @@ class Node(Member):
         return node
 
     def _on_describe_state(self, question: DescribeState) -> None:
-        """Answer a question from a Cluster actor, once Raft has confirmed that this node still leads."""
+        """Answer a question from a Cluster actor, once Raft has confirmed that this node is still the leader."""
         asked = question.question
         is_copy = asked.about == COPY.about
         # A plan or a new copy of the state takes many turns, so it is queued.

@@ -104,17 +104,17 @@ def start_orchestrator(
 
 
 class _HostRestarted(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: the Host crashed, and should have restarted by now."""
+    """Sent by a timer after the Host has crashed: it should have restarted by now."""
 
 
 class _RetryStart(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: the disk may be writable again, so try to start this cluster."""
+    """Sent by a timer: the disk may be writable again, so try to start this cluster."""
 
     spec: ClusterSpec
 
 
 class _RecordExpired(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: the requested change should have been recorded by now."""
+    """Sent by a timer: the requested change should have been recorded by now."""
 
     ref: int
 
@@ -129,7 +129,8 @@ class _WaitingRequest(NamedTuple):
 
 
 class Orchestrator(Actor):
-    """All clusters in this process. `homes` has the local data of each by ID, which outlives the actors."""
+    """Manages all clusters in this process. `homes` maps the ID of each cluster to its local data, which outlives the
+    actors."""
 
     def __init__(self, settings: OrchestratorSettings, homes: dict[str, Home]) -> None:
         super().__init__()
@@ -359,7 +360,7 @@ class Orchestrator(Actor):
         self._record(command).on_settled(lambda _: done())
 
     def _record(self, command: ClusterCommand, by: Author = NOBODY) -> Promise[int]:
-        """Add a command to the log of cluster 0, and promise its index."""
+        """Add a command to the log of cluster 0, and return a promise of its index."""
         self._next_ref += 1
         promise = self._recording[self._next_ref] = self.context.promise()
         self.context.after(RECORD_S, _RecordExpired(ref=self._next_ref))

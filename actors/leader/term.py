@@ -8,7 +8,7 @@ from .sent_assignments import SentAssignments
 from .ticks import Ticks
 
 REPEAT_NS = 60 * NS_PER_S
-"""A decision that only repeats the last one about its subject, as in a crash loop, is recorded this often."""
+"""The minimum interval between records of the same decision about the same subject, as in a crash loop."""
 MAX_SUBJECTS = 1_000
 
 

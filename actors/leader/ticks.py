@@ -10,17 +10,18 @@ from ..units import NS_PER_MS
 
 TICK_MS = 100
 TICKS_PER_S = 10
-"""Every tenth tick takes place even at rest. Whatever is done once per second happens in these."""
+"""Every tenth tick takes place even at rest. Work that is done once per second runs in those ticks."""
 DOZES_AFTER_S = 15.0
 _DOZING_TICKS = 2 * TICKS_PER_S
-"""After this time without news, a cluster with real replicas skips every other tick."""
+"""The number of ticks between wake-ups once a cluster with real replicas has had no news for DOZES_AFTER_S. It then
+skips every other full second."""
 _CALM = 20
 """The number of ticks after the last news before any is left out."""
 _TICK_NS = TICK_MS * NS_PER_MS
 
 
 class ControlTick(Message, frozen=True, kw_only=True, gc=False):
-    """To the leader itself, every TICK_MS of its term."""
+    """The timer message that the leader sends itself every TICK_MS during its term."""
 
     term: int
 
@@ -30,7 +31,7 @@ class Ticks:
 
     def __init__(self, context: Context, term: int) -> None:
         self.count = 0
-        """Includes the ticks that were left out."""
+        """The number of ticks so far, including those that were left out."""
         self.passed = 0
         """How far the last tick has advanced the count."""
         self._context = context
@@ -62,12 +63,12 @@ class Ticks:
         return self.count - self._woken >= _CALM
 
     def next_multiple_ns(self, ticks: int) -> int:
-        """Return a deadline for the next tick whose count is a multiple of this. Only valid during a tick."""
+        """Return a deadline for the next tick whose count is a multiple of `ticks`. Only valid during a tick."""
         return self._context.now_ns() + (ticks - self.count % ticks) * _TICK_NS
 
     def wait_until(self, deadline_ns: int | None, *, may_doze: bool = False) -> None:
-        """Set the timer for the first tick that reaches the deadline, or for the next full second. `may_doze`: after a
-        long rest, every other one is left out."""
+        """Set the timer for the first tick that reaches the deadline, or for the next full second if that is sooner.
+        With `may_doze`, every other full second is skipped after a long rest."""
         self._set_ns = self._context.now_ns()
         allowed = _DOZING_TICKS if deadline_ns is None else math.ceil((deadline_ns - self._set_ns) / _TICK_NS)
         self._step = _DOZING_TICKS - self.count % _DOZING_TICKS

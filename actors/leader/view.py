@@ -1,4 +1,4 @@
-"""Tells the front doors of all hosts what they need to know about the cluster."""
+"""Sends the front door (the `Cluster` actor) of each host what it needs to know about the cluster."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ class ViewPublisher(Controller):
 
 
 def child_clusters(state: ClusterState) -> tuple[ChildCluster, ...]:
-    """List the services whose replicas are nodes of clusters, with the nodes that these should have."""
+    """List the services whose replicas are nodes of nested clusters, with the nodes that each cluster should have."""
     return tuple(
         ChildCluster(
             service=record.service,

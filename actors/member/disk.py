@@ -27,7 +27,8 @@ FROZEN_S = 0.5
 
 
 class Load(Message, frozen=True, kw_only=True, gc=False):
-    """Read everything. `life` is the member's incarnation as an actor, which ignores answers to earlier ones."""
+    """Read all stored data. `life` is the incarnation of the member's actor, which ignores answers that were meant for
+    earlier incarnations."""
 
     life: int
 
@@ -99,11 +100,11 @@ class Decay(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _Write(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: everything in the queue before this message is one write."""
+    """Sent by the Disk to itself: write everything that was queued before this message as one batch."""
 
 
 class _Synced(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: the write of the simulated disk is complete."""
+    """Sent by the Disk to itself when the write to a simulated disk is complete."""
 
 
 def chunk_of(wanted: SnapshotChunkRequest, data: bytes, total: int) -> SnapshotChunk:
@@ -131,17 +132,18 @@ class Disk(Actor):
         self._entries = 0
 
     def on_start(self) -> None:
-        """A simulated disk that starts has lost power before."""
+        """If the disk is simulated, treat this start as one after a power failure."""
         if isinstance(self._storage, SimulatedStorage):
             self._storage.lose_power(self.context.random)
 
     def on_failure(self, kind: Any, error: Any, trace: Any) -> None:
-        """The queue is lost with this incarnation. The owner must read the remaining data again."""
+        """Close the storage and report the crash. The queue is lost with this incarnation, so the owner must read the
+        remaining data again."""
         self._storage.close()
         self._tell(DiskFailed(life=0, reason=f"the disk's actor crashed: {error}"))
 
     def on_stop(self) -> None:
-        """The owner has stopped regularly, so the queue is written."""
+        """Write what is still queued, since the owner has stopped normally, and close the storage."""
         if self._life and not self._under_way:
             self._write(_Write())
         self._storage.close()
@@ -175,7 +177,8 @@ class Disk(Actor):
     # -- reading --------------------------------------------------------------------------------------------------
 
     def _load(self, message: Load) -> None:
-        """The queue of an earlier incarnation may be lost, because none of it was reported as durable."""
+        """Read the storage and send its content to the owner. The queue of an earlier incarnation can be dropped,
+        because none of it was reported as durable."""
         self._drop_all()
         self._life = message.life
         try:
@@ -217,7 +220,8 @@ class Disk(Actor):
                 self._fail(error)
 
     def _next_batch(self) -> tuple[Save | SaveSnapshot, ...]:
-        """All writes up to the next snapshot, or that snapshot."""
+        """Take the next batch from the queue: all writes before the next snapshot, or the snapshot alone if it comes
+        first."""
         queued = self._queued
         size = next((n for n, message in enumerate(queued) if isinstance(message, SaveSnapshot)), len(queued))
         size = max(size, 1)
@@ -263,7 +267,8 @@ class Disk(Actor):
             self._tell(StorageWritten(life=self._life, done=last.persist.done))
 
     def _fail(self, error: StorageBroken) -> None:
-        """Nothing is retried: after a failed sync, the content of the disk is unknown until it is read again."""
+        """Drop all pending writes and report the failure. Nothing is retried: after a failed sync, the content of the
+        disk is unknown until it is read again."""
         life, self._life = self._life, 0
         self._drop_all()
         self._storage.close()
@@ -277,7 +282,7 @@ class Disk(Actor):
             self._timer = None
 
     def _tell(self, message: Message) -> None:
-        """A lost answer is not repeated."""
+        """Send an answer to the owner reliably, because a lost answer would not be repeated."""
         send_reliably(self.context, self._owner, message)
 
     def statistics(self) -> dict[str, int | float | str]:

@@ -83,11 +83,12 @@ Observer = Callable[[Raft, Any, Ready], None]
 
 
 class _ApplyMore(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: apply the next committed entries."""
+    """Sent by the member to itself: apply the next committed entries."""
 
 
 class _AnswerCommand(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: complete the result of a long command with the answer to its question, and send it."""
+    """Sent by the member to itself: answer the question that came with a long command, add the answer to the command's
+    result, and send the result."""
 
     to: str
     outcome: Outcome
@@ -95,15 +96,15 @@ class _AnswerCommand(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _AnswerMore(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: answer the next reads."""
+    """Sent by the member to itself: answer the next reads."""
 
 
 class _SnapshotMore(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: continue with the snapshot in progress."""
+    """Sent by the member to itself: continue with the snapshot in progress."""
 
 
 class _Deadline(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: the core's deadline may have been reached."""
+    """Sent by the member's timer: the core's deadline may have been reached."""
 
 
 class Member(Proposer):
@@ -172,7 +173,7 @@ class Member(Proposer):
         self.node = node
         self.raft: Raft
         self.is_running = False
-        """Whether it has read its storage and takes part. From then on, `raft` exists."""
+        """Whether the member has read its storage and takes part in consensus. From then on, `raft` exists."""
         self.incarnation = 0
         """The number of this incarnation, counted by its storage."""
         self.applied = 0
@@ -309,7 +310,7 @@ class Member(Proposer):
         return Sessions(machine)
 
     def on_running(self) -> None:
-        """This member has read its storage and takes part."""
+        """Called once this member has read its storage and takes part in consensus."""
 
     def on_applied(self, index: int, term: int, applied: Applied) -> None:
         """An application command took effect on this member."""
@@ -318,7 +319,7 @@ class Member(Proposer):
         """This member won the election of `term`."""
 
     def on_stepped_down(self, term: int, reason: str) -> None:
-        """This member no longer leads."""
+        """Called when this member stops being the leader."""
 
     def on_leader_known(self, term: int, leader: str | None) -> None:
         """This member follows another leader, or none."""
@@ -336,7 +337,8 @@ class Member(Proposer):
         """A snapshot of this member is in its storage."""
 
     def on_storage_failed(self, reason: str, is_damaged: bool) -> None:
-        """This incarnation has to end. By default, it crashes to be restarted, or stops if that would not help."""
+        """Called when this incarnation has to end because its storage failed. By default, the actor crashes so that it
+        is restarted, or stops if a restart would not help."""
         if not is_damaged:
             raise StorageBroken(reason)
         self.context.log.error("storage damaged node=%s reason=%s", self.node, reason)

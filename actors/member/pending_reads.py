@@ -7,11 +7,12 @@ from collections.abc import Callable
 from ..raft.events import ReadFailed, ReadReady
 
 ANSWER_SLICE = 4
-"""Handlers must not occupy a thread for long. This many reads are answered in one turn."""
+"""The maximum number of reads that are answered in one turn, because handlers must not occupy a thread for long."""
 
 
 class PendingReads:
-    """A read first waits for the core to confirm it, and then until its index has been applied."""
+    """The reads that are not answered yet. A read first waits for the core to confirm it, and then until its index has
+    been applied."""
 
     def __init__(self) -> None:
         self._answers: dict[int, Callable[[str | None], None]] = {}
@@ -23,15 +24,15 @@ class PendingReads:
         self._answers[ref] = answer
 
     def note(self, read: ReadReady | ReadFailed) -> None:
-        """The core has confirmed a read, or given it up."""
+        """Record that the core has confirmed a read, or answer the read with the reason why it failed."""
         if isinstance(read, ReadReady):
             self.ready.append(read)
         elif (answer := self._answers.pop(read.ref, None)) is not None:
             answer(read.reason)
 
     def answer(self, applied: int) -> bool:
-        """Answer some of the reads that need no more than the entries up to `applied`. Returns whether others are left:
-        answers may be long, and one round trip confirms many."""
+        """Answer some of the reads that only need the entries up to `applied`, and return whether more such reads are
+        left. The number is limited because answers may be long, and one round trip confirms many reads."""
         waiting, self.ready = self.ready, []
         answered = 0
         for read in waiting:

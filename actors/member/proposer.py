@@ -17,12 +17,12 @@ from .reliable_send import send_reliably
 
 WAITING_LIMIT = 20_000
 SESSIONS_LIMIT = 20_000
-"""For this many sessions, the last accepted command is remembered. A forgotten session continues when it sends again.
-"""
+"""The maximum number of sessions whose last accepted command is remembered. A forgotten session continues when it sends
+again."""
 
 
 class Flush(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: propose everything in the queue before this message as one batch."""
+    """Sent by the proposer to itself: propose everything that was queued before this message as one batch."""
 
 
 class Proposer(Actor):
@@ -50,8 +50,8 @@ class Proposer(Actor):
         """Pass an event to the core, and carry out the result."""
 
     def _submit(self, message: Submit) -> None:
-        """Queue a command. All commands that wait at the next flush become one proposal. If none is waiting, this
-        happens immediately."""
+        """Queue a command. All commands that are queued at the next flush become one proposal. If no other message is
+        waiting, the flush happens immediately."""
         self._queued.append(message)
         if len(self._queued) == 1:
             if self.context.depth:
@@ -127,7 +127,7 @@ class Proposer(Actor):
         return self._next_ref
 
     def on_accepted(self, accepted: tuple[Accepted, ...]) -> None:
-        """Proposals were added to the own log, but are not committed yet."""
+        """Called when proposals have been added to this member's log, before they are committed."""
 
     def _report_refusals(self, refused: tuple[Refused, ...]) -> None:
         for refusal in refused:

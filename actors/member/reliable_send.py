@@ -6,9 +6,9 @@ from ..system import Context
 
 
 def send_reliably(context: Context, to: str, message: object) -> None:
-    """Send beyond the limit of the recipient's mailbox, like its own timers.
+    """Send a message even if the recipient's mailbox is full, by delivering it like one of the recipient's own timers.
 
-    This already applies long before the mailbox is full, because others add messages in the meantime. The number of
+    The timer is used long before the mailbox is full, because other senders add messages in the meantime. The number of
     such messages must be limited in other ways. They are not passed on to the recipient's next incarnation.
     """
     cell = context.cells.get(to)

@@ -14,10 +14,11 @@ MAX_GROWTH_WHILE_SENDING = 4
 """
 MIN_COSTLY_ENTRIES = 200
 BYTES_PER_COSTLY_ENTRY = 4096
-"""A large state waits for one costly entry per page of its last snapshot. A commit writes at least a page, too, so
-early snapshots write about as much as the log at most."""
+"""With a large state, an early snapshot needs one costly entry per page (this many bytes) of the last snapshot. Each
+commit also writes at least a page, so early snapshots write at most about as much as the log does."""
 ROWS_PER_COSTLY_ENTRY = 10
-"""A state can also have grown far beyond its last snapshot. Encoding it takes time and memory for each row."""
+"""An early snapshot also needs one costly entry per this many rows. The state may have grown far beyond its last
+snapshot, and encoding it takes time and memory for each row."""
 
 
 class SnapshotPolicy:

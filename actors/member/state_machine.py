@@ -41,7 +41,7 @@ class CannotRun(Exception):
     """The user's code cannot continue from the agreed state, so this member must stop."""
 
     may_pass = False
-    """Whether it may work when the member starts again."""
+    """Whether the error may go away when the member restarts."""
 
 
 class CannotRunNow(CannotRun):
@@ -61,7 +61,7 @@ _decode = msgspec.msgpack.Decoder().decode
 _NO_RESULTS = (MemoryError, RecursionError)
 
 NO_ANSWER = _encode((True, None))
-"""For `opened`, if the state machine was not queried."""
+"""A placeholder answer for when the state machine was not queried. `opened` decodes it to None."""
 
 _AGREEMENT = b"\xc1"
 """The first byte of log entries that make a version take effect (a number follows) or change the members (a list).
@@ -70,7 +70,8 @@ MOST_MEMBERS = 5
 """The maximum number of members of a group."""
 _TIME = "group_time_ms"
 _LABEL = b"\xc1raftyard version "
-"""The first byte of snapshots of versions other than 1, whose snapshots have no label."""
+"""The prefix of the label that starts a snapshot and contains its version and members. Snapshots of version 1 normally
+have no label."""
 
 
 def packed(value: Any, what: str) -> bytes:
@@ -86,7 +87,8 @@ def packed(value: Any, what: str) -> bytes:
 def answer_of(
     ask: Callable[[Any], Any], value: bytes, raised: Callable[[BaseException], None] = lambda _: None
 ) -> bytes:
-    """The result or the exception of the state machine as a single value, which is the same on every member."""
+    """Call `ask` with the decoded value, and encode its result or exception as a single value, which is the same on
+    every member."""
     try:
         return _encode((True, ask(_decode(value))))
     except KeyboardInterrupt:
@@ -107,7 +109,7 @@ def answered(value: Any) -> bytes:
 
 
 def too_long(size: int, most: int) -> bytes:
-    """Stands for a result that cannot be sent to another process."""
+    """Encode the error that replaces a result too long to be sent to another process."""
     text = f"the command was applied, but its result has {size} bytes, and at most {most} can be sent"
     return _encode((False, "ResultTooLong", text))
 
@@ -279,7 +281,7 @@ class VersionedMachine:
         _calling("restore of the state machine", lambda: self.machine.restore(data))
 
     def _change_members(self, verb: str, *names: str) -> str:
-        """Returns the reason for a refusal, or an empty text."""
+        """Apply a change of the members. Returns why it was refused, or an empty string."""
         members, changed = self.members, set(names)
         if verb == "begin":
             self.members = members or tuple(sorted(changed))
@@ -297,7 +299,8 @@ class VersionedMachine:
         return ""
 
     def _agree(self, index: int, version: int) -> None:
-        """May be applied twice, if two leaders have proposed it."""
+        """Switch to the agreed version of the state machine. The same agreement may be applied twice, if two leaders
+        have proposed it."""
         if version <= self.version:
             return
         self.version = version
@@ -338,7 +341,8 @@ class VersionedMachine:
 
 
 def _calling(name: str, call: Callable[[], _Result]) -> _Result:
-    """Exceptions in the rest of the user's code would usually occur again on every attempt."""
+    """Call the user's code other than `apply` and `read`, and turn an exception into CannotRun, because it would
+    usually occur again on every attempt."""
     try:
         return call()
     except KeyboardInterrupt:

@@ -31,11 +31,11 @@ class ChannelTarget(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ChannelTurn(msgspec.Struct, frozen=True, kw_only=True):
-    """What a client says, and how it wants to be answered. Everything has a position, so that a turn whose answer was
-    lost can be repeated.
+    """One request of a client on a channel: its input, and the answer that it wants. Input and output are addressed by
+    position, so that a turn can be repeated if its answer was lost.
 
-    `input` begins at `offset`. With `after`, the turn waits for output after that position, at most `wait_s`, and
-    confirms everything before it. Without it, the turn waits until all of its input was taken.
+    `input` begins at `offset`. With `after`, the turn confirms all output before that position, and waits at most
+    `wait_s` for output after it. Without `after`, the turn waits until all of its input has been accepted.
     """
 
     input: bytes = b""
@@ -47,7 +47,7 @@ class ChannelTurn(msgspec.Struct, frozen=True, kw_only=True):
     columns: int = 0
     signal: str = ""
     closes: bool = False
-    """The client needs the channel no more. A command that still runs is killed."""
+    """Whether the client is finished with the channel. A command that is still running is killed."""
 
 
 class StartChannel(Message, frozen=True, kw_only=True, gc=False):

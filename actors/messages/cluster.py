@@ -27,7 +27,8 @@ class Submit(Message, frozen=True, kw_only=True, gc=False):
     command: bytes
     reply_to: str
     question: tuple[str, str | None] | None = None
-    """`about` and `name` of a Question: answered with the outcome, from the state that the command has led to."""
+    """The `about` and `name` of a Question. It is answered together with the outcome, from the state right after the
+    command."""
 
 
 class Outcome(Message, frozen=True, kw_only=True, gc=False):
@@ -41,18 +42,18 @@ class Outcome(Message, frozen=True, kw_only=True, gc=False):
     refused: str | None = None
     leader: str | None = None
     answer: Any = None
-    """To the question that came with the command."""
+    """The answer to the question that came with the command."""
 
 
 class LeaderClaim(Message, frozen=True, kw_only=True, gc=False):
-    """A node claims to lead."""
+    """A node claims to be the leader."""
 
     node: str
     term: int
 
 
 class LeaderResigned(Message, frozen=True, kw_only=True, gc=False):
-    """A node no longer claims to lead."""
+    """A node no longer claims to be the leader."""
 
     node: str
     term: int
@@ -85,7 +86,7 @@ class LeaderView(Message, frozen=True, kw_only=True, gc=False):
     tokens: tuple[TokenRecord, ...] = ()
     """The access tokens. Only cluster 0 has them."""
     sites: tuple[Site, ...] = ()
-    """The domains of its services."""
+    """The domains of the cluster's services."""
     certificates: tuple[str, ...] = ()
     """In cluster 0: the digests of all certificates."""
     notifies: bool = False
@@ -93,18 +94,18 @@ class LeaderView(Message, frozen=True, kw_only=True, gc=False):
     logins: tuple[int, ...] = ()
     """In cluster 0: the log entries with the logins of registries."""
     hostnames: dict[str, str] = {}
-    """By the `host_id` of nodes, as far as these have reported them."""
+    """The hostnames that nodes have reported, by their `host_id`."""
     backup_pause_ms: tuple[int, int] | None = None
-    """In cluster 0: a backup of the state is due outside of these two times, in ms since 1970."""
+    """In cluster 0: the start and end of the period in which no backup of the state is due, in ms since 1970."""
     dns: DnsState = DnsState()
     """The DNS settings, without credentials. Only cluster 0 has them."""
     port_claims: tuple[PortClaim, ...] = ()
 
 
 class ServicesWait(Message, frozen=True, kw_only=True, gc=False):
-    """From the leader to the front door, for the event log: services whose replicas have started to wait (`began`:
-    service, number, reason), and those for which this has `ended`. The first message of a term lists `all` that wait.
-    """
+    """From the leader to the front door, for the event log: changes in which services have waiting replicas. `began`
+    lists (service, number of replicas, reason) for those that have started to wait, and `ended` those that no longer
+    wait. In the first message of a term, `all` lists every waiting service."""
 
     term: int
     began: tuple[tuple[str, int, str], ...]
@@ -113,14 +114,15 @@ class ServicesWait(Message, frozen=True, kw_only=True, gc=False):
 
 
 class EventReport(Message, frozen=True, kw_only=True, gc=False):
-    """From the leader to the front door, for the event log: the events of an entry. A new leader sends all that the
-    state has as unreported, and the front door ignores duplicates."""
+    """From the leader to the front door, for the event log: the events of an entry. A new leader sends all events that
+    the state marks as unreported, and the front door ignores duplicates."""
 
     node: str
     term: int
     happening: Happening
     is_again: bool = False
-    """Requested by `ResendEvents`: a gap before it cannot be filled."""
+    """Whether this report answers `ResendEvents`. If so, any events that are still missing before it cannot be sent any
+    more."""
 
 
 class EventsAcknowledged(Message, frozen=True, kw_only=True, gc=False):
@@ -140,7 +142,7 @@ class CallsFinished(Message, frozen=True, kw_only=True, gc=False):
 
     calls: tuple[str, ...]
     newest: dict[str, Any] | None = None
-    """The first of them, as DescribeCall is answered. The others were merged into it."""
+    """The first of these calls, in the form of an answer to DescribeCall. The other calls were merged into it."""
 
 
 class DescribeNode(Message, frozen=True, kw_only=True, gc=False):

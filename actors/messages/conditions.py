@@ -12,11 +12,12 @@ REPEAT_FAULT_S = 5.0
 """A probe repeats its fault at least this often. A fault that is no longer repeated expires."""
 
 HostPart = Literal["disk", "routes", "proxy", "haproxy", "connector", "resolver", "firewall", "peers", "cipher"]
-"""The engine is reported by agents instead, in an `EngineOutage`."""
+"""The parts of a host that are probed. The engine is not among them, because agents report it in an `EngineOutage`."""
 
 
 class ProbeResult(Message, frozen=True, kw_only=True, gc=False):
-    """From whoever probes a part of this host to HOST_CONDITIONS. A part that works only has to say so after a fault.
+    """The result of probing a part of this host, sent to HOST_CONDITIONS. A success only has to be reported after a
+    fault.
 
     `subject` distinguishes results for the same part: the path of a disk, or the address of another host.
     """
@@ -36,7 +37,8 @@ class Condition(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ShareConditions(Message, frozen=True, kw_only=True, gc=False):
-    """Between the HOST_CONDITIONS of all hosts, repeatedly while the sender has any: all of its conditions."""
+    """All conditions of the sender's host. HOST_CONDITIONS repeats this to its counterparts on all other hosts for as
+    long as there are any."""
 
     reply_to: str
     conditions: tuple[Condition, ...]

@@ -17,8 +17,8 @@ class VolumeSettings(msgspec.Struct, frozen=True, kw_only=True):
 class ReceiveVolume(Message, frozen=True, kw_only=True, gc=False):
     """To the engine of `node`: let the actor `receiver` write into a new volume. It answers with `ChunksTaken`.
 
-    This is repeated as long as the copy lasts. `name` is that in the engine. `session` differs if the sender has
-    restarted, and `taken` is the number of chunks that the receiver has confirmed to it.
+    This is repeated as long as the copy lasts. `name` is the volume's name in the engine. `session` changes if the
+    sender has restarted, and `taken` is the number of chunks that the receiver has confirmed to the sender.
     """
 
     reply_to: str
@@ -43,7 +43,8 @@ class VolumeChunk(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ChunksTaken(Message, frozen=True, kw_only=True, gc=False):
-    """How many chunks the receiver has taken, and how many rounds it has on disk. With a problem, it has given up."""
+    """How many chunks the receiver has taken, and how many rounds it has on disk. If `problem` is set, the receiver has
+    given up."""
 
     session: int
     taken: int

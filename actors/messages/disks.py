@@ -19,4 +19,4 @@ class DiskChecked(Message, frozen=True, kw_only=True, gc=False):
 
 
 class DiskRepaired(Message, frozen=True, kw_only=True, gc=False):
-    """From DISK_PROBE to the container engine: images that did not fit may do so now."""
+    """From DISK_PROBE to the container engine: the disk works again, so images that did not fit before may fit now."""

@@ -10,7 +10,8 @@ Subject = Literal["probes", "records", "problems"]
 
 
 class AskAboutDns(Message, frozen=True, kw_only=True, gc=False):
-    """Ask a host, called `name` in its `NodeAnswer`. Only the leader's host knows records and problems."""
+    """Ask a host about DNS. `name` is how the host is identified in its `NodeAnswer`. Only the leader's host knows
+    records and problems."""
 
     ref: int
     reply_to: str

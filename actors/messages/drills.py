@@ -1,4 +1,5 @@
-"""Messages about drills: scenarios that run on an existing cluster, whose faults have to end without their runner."""
+"""Messages about drills: scenarios that run on an existing cluster, and whose faults must end even if their runner is
+gone."""
 
 from __future__ import annotations
 

@@ -6,8 +6,9 @@ from . import Message
 
 
 class QueryMachine(Message, frozen=True, kw_only=True, gc=False):
-    """A Group asks a member's machine, linearizably; answered by `MachineAnswer`. An empty query asks only that the
-    member has applied all that was agreed on. With `unless` it is answered once the answer is another one."""
+    """A Group queries a member's state machine, linearizably; answered by `MachineAnswer`. An empty query only waits
+    until the member has applied everything that was committed. With `unless`, the answer is held back until it differs
+    from that value."""
 
     ref: int
     query: bytes
@@ -22,14 +23,15 @@ class MachineAnswer(Message, frozen=True, kw_only=True, gc=False):
     answer: bytes = b""
     refused: str | None = None
     too_long: int = 0
-    """The size of an answer that cannot be sent to another process. The member there has the same data."""
+    """The size of an answer that is too long to be sent to another process. The member in that process has the same
+    data."""
 
 
 class UpdateMembers(Message, frozen=True, kw_only=True, gc=False):
     """A Group asks for the voters, linearizably. Answered by `MemberList` once that is committed.
 
     The leader of `term` first takes the next step: it removes the member `leaving`, adds those in `joining` (by their
-    IDs) as learners, or makes one of them a voter that has caught up.
+    IDs) as learners, or promotes a learner that has caught up to a voter.
     """
 
     ref: int
@@ -82,10 +84,11 @@ class GroupStatus(Message, frozen=True, kw_only=True, gc=False):
     founders: tuple[str, ...]
     """The IDs of the founding members. Empty as long as this member has no data."""
     promised: str = ""
-    """A member without data only accepts a founding by the member with this ID."""
+    """While this member has no data: the ID of the only member that it allows to found the group."""
     leader: str | None = None
     term: int = 0
     lacks_data: bool = False
-    """Whether it waits to be added to a group that others have founded, because it is new or has lost its data."""
+    """Whether this member waits to be added to a group that others have founded, because it is new or has lost its
+    data."""
     version: int = 1
     """The version of the state machine that the members have agreed on."""

@@ -8,8 +8,9 @@ from .specs import Message, NodeSpec
 
 
 class RunNodes(Message, frozen=True, kw_only=True, gc=False):
-    """From a Cluster to the Host: exactly these of its nodes belong to this process. Those in `halted` do not run for
-    now. A node that is missing has left permanently, and its data is removed. The answer is `NodesRun`."""
+    """From a Cluster to the Host: `nodes` are exactly those nodes of the cluster that belong to this process. Those in
+    `halted` do not run for now. A node that is missing has left permanently, and its data is removed. The answer is
+    `NodesRun`."""
 
     cluster: str
     nodes: tuple[NodeSpec, ...]
@@ -45,13 +46,15 @@ class ShareRoutes(Message, frozen=True, kw_only=True, gc=False):
 
 
 class IntroduceHost(Message, frozen=True, kw_only=True, gc=False):
-    """From a host to the front doors of cluster 0 on others: the leader runs on this one, which they may not know."""
+    """From a host to the front doors of cluster 0 on other hosts: the leader runs on `host`, which they may not know
+    yet."""
 
     host: HostRecord
 
 
 class Gate(Message, frozen=True, kw_only=True, order=True, gc=False):
-    """Where a host accepts clients that others forward, and the key without which it refuses them."""
+    """The address at which a host accepts client connections that other hosts forward, and the key that they must
+    present."""
 
     host: str
     port: int
@@ -74,25 +77,25 @@ class OfferedPort(Message, frozen=True, kw_only=True, gc=False):
     number: int = 0
     rank: str = ""
     is_outdated: bool = False
-    """A node there cannot follow the log, or its replicas are cut off from what they need. They only get clients while
-    no other host has any."""
+    """Whether a node on that host cannot follow the log, or its replicas are cut off from what they need. Such replicas
+    only get clients while no other host has any replicas."""
 
 
 class OfferPorts(Message, frozen=True, kw_only=True, gc=False):
-    """From a host's PortPublisher to the other hosts' publishers, repeatedly: all ports whose clients they can forward
-    to it."""
+    """From a host's PortPublisher to those of the other hosts, repeatedly: all ports for which they can forward clients
+    to the sender."""
 
     reply_to: str
     ports: tuple[OfferedPort, ...]
     """TCP ports with a fixed number."""
     gate: Gate | None = None
     more: tuple[OfferedPort, ...] = ()
-    """All others, which the first versions cannot forward."""
+    """All other ports, which the earliest versions of Raftyard cannot forward."""
 
 
 class DescribeDomains(Message, frozen=True, kw_only=True, gc=False):
-    """Ask the DomainPublisher of a host, called `name` in its answer, which domains of a cluster it does not serve, and
-    why. The value of the `NodeAnswer` is a `problems.domains.DomainReport`."""
+    """Ask the DomainPublisher of a host which domains of a cluster it does not serve, and why. The answer is a
+    `NodeAnswer` from `name`, whose value is a `problems.domains.DomainReport`."""
 
     ref: int
     reply_to: str
@@ -121,7 +124,7 @@ class NodeFailed(Message, frozen=True, kw_only=True, gc=False):
     reason: str
     is_damaged: bool
     cluster: str = ""
-    """To the Host, which restarts the node and informs the front door."""
+    """Set in the message to the Host, which restarts the node and informs the front door."""
 
 
 class StorageFailing(Message, frozen=True, kw_only=True, gc=False):
@@ -140,4 +143,5 @@ class StartNode(Message, frozen=True, kw_only=True, gc=False):
 
 
 class EngineStarted(Message, frozen=True, kw_only=True, gc=False):
-    """From the actor of an engine or of the proxy to the Host: it knows nothing yet, for example after a crash."""
+    """From the actor of an engine or of the proxy to the Host: the actor has just started, for example after a crash,
+    and knows nothing yet."""

@@ -15,8 +15,8 @@ class ChildCluster(Message, frozen=True, kw_only=True, gc=False):
 
 
 class NestedClusters(Message, frozen=True, kw_only=True, gc=False):
-    """From a Cluster to the Orchestrator: all of its services that are clusters. Services that are newer than `last`
-    are not known to the leader, which is on this host if it `leads`. `rules` are those in effect."""
+    """From a Cluster to the Orchestrator: all of its services that are clusters. The leader knows no services newer
+    than `last`. `leads` says whether the leader is on this host, and `rules` are the log rules in effect."""
 
     parent: str
     children: tuple[ChildCluster, ...]
@@ -26,8 +26,8 @@ class NestedClusters(Message, frozen=True, kw_only=True, gc=False):
 
 
 class SetDesiredNodes(Message, frozen=True, kw_only=True, gc=False):
-    """From the Orchestrator to a nested Cluster: the nodes that it should have. Clusters that are nested in it have
-    nodes on those in `busy`."""
+    """From the Orchestrator to a nested Cluster: the nodes that it should have. `busy` lists the nodes on which
+    clusters nested inside it have nodes of their own."""
 
     nodes: tuple[NodeSpec, ...]
     busy: tuple[str, ...] = ()

@@ -24,7 +24,7 @@ class RenewLease(Message, frozen=True, kw_only=True, gc=False):
     epoch: int
     host: str
     session: int
-    """Differs after a restart, which may reset the clock."""
+    """Changes when the source restarts, which may reset its clock."""
     asked_ms: int
     wall_ms: int
     is_shutting_down: bool = False
@@ -53,13 +53,13 @@ class OfferSnapshot(Message, frozen=True, kw_only=True, gc=False):
 
 
 class SnapshotChunk(Message, frozen=True, kw_only=True, gc=False):
-    """The next part of a snapshot. Unlike a plain chunk, workers may not send this."""
+    """The next part of a snapshot. Unlike a plain `VolumeChunk`, this message may not be sent by workers."""
 
     chunk: VolumeChunk
 
 
 class SnapshotTaken(Message, frozen=True, kw_only=True, gc=False):
-    """The answer to both: the base that the target has chosen, and how far it is."""
+    """The answer to `OfferSnapshot` and `SnapshotChunk`: the base that the target has chosen, and its progress."""
 
     progress: ChunksTaken
     base: SnapshotId | None = None

@@ -21,7 +21,7 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     """
 
     id: int
-    """The log entry that requested it, perhaps for several volumes. Another attempt has another one."""
+    """The index of the log entry that requested the job, perhaps for several volumes. Each new attempt has a new ID."""
     kind: str
     """copy: send the data to `to_node`, whose engine replaces what it has of the volume. remove: delete the data.
     discard: delete what the `move` has written. receive: accept the copy of a directory; this has no status. examine:
@@ -40,7 +40,7 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     service: str = ""
     """The service in which `backup.before` runs."""
     node: str = ""
-    """Where the data is that is backed up."""
+    """The node that has the data to back up."""
     snapshot: str = ""
     """The backup to restore or check."""
     is_first: bool = False
@@ -54,12 +54,13 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     identity: str = ""
     """The identity that the directory should have. Empty until the engine has reported it."""
     needs_volume: bool = False
-    """A restore waits if the volume does not exist, because the leader would not have it deleted after a failure."""
+    """Whether a restore waits while the volume does not exist, because the leader would not have the volume deleted
+    after a failure."""
     is_cancelled: bool = False
     ssh_key: SshKey | None = None
     """For SFTP."""
     creates_key: bool = False
-    """The cluster has none yet, and stores the one in the job's status."""
+    """Whether the job should create an SSH key. The cluster has none yet, and stores the key from the job's status."""
     is_read_only: bool = False
     """Nothing may be written to the repository."""
     pool: PoolOrder | None = None
@@ -73,7 +74,7 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     kept_snapshots: tuple[str, ...] = ()
     """The backups that belong to listed releases, and are never deleted."""
     redis: tuple[RedisServer, ...] = ()
-    """The servers that save before a backup."""
+    """The Redis servers that must save their data before a backup."""
     project_name: str = ""
     """`stack/path` of a directory, by which its backups are found wherever the project is."""
 
@@ -84,8 +85,8 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
 
 
 class VolumeJobStatus(Message, frozen=True, kw_only=True, gc=False):
-    """How far an engine is with a round of a VolumeJob. If it has ended with a problem, it has failed. With one
-    before its end, it is stuck."""
+    """An engine's progress with one round of a VolumeJob. If `problem` is set, the job has failed if it has ended, and
+    is stuck otherwise."""
 
     id: int
     volume: str
@@ -126,8 +127,8 @@ class Assign(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ImageStatus(Message, frozen=True, kw_only=True, gc=False):
-    """The image of a version of a service, which will run on a node soon, is on its machine under this pinned name, or
-    cannot be pulled."""
+    """The status of the image for a service version that will soon run on a node: either the node's machine has it
+    under the pinned name `image`, or `problem` says why it cannot be pulled."""
 
     service: str
     version: int
@@ -295,14 +296,17 @@ class DescribeReplicas(Message, frozen=True, kw_only=True, gc=False):
     with_machine: bool = False
     """Adds `"machine"`: the `MachineUsage` of the host, or None. Not together with volumes."""
     networks_of: tuple[str, tuple[str, ...]] | None = None
-    """A stack and its networks. Adds `"neighbours"`, from `Runtime.find_neighbours`. Not together with the last two."""
+    """A stack and its networks. Adds `"neighbours"`, from `Runtime.find_neighbours`. Cannot be combined with
+    `with_volumes` or `with_machine`."""
     listeners_of: tuple[str, ...] = ()
-    """Services. Adds `"listening"`: (service, result) for `Runtime.find_listening`. Not together with the others."""
+    """Names of services. Adds `"listening"`: (service, result) for `Runtime.find_listening`. Cannot be combined with
+    the other options."""
 
 
 class AskAnswerCounts(Message, frozen=True, kw_only=True, gc=False):
-    """To a PortPublisher: how these versions, each the number of a service and a template, have answered clients. The
-    answer is a `NodeAnswer` of `host`, with a list of samples for each (rollouts/request_failures.py)."""
+    """To a PortPublisher: ask how these versions have answered clients. Each version is a pair of service number and
+    template. The answer is a `NodeAnswer` of `host`, with a list of samples for each version
+    (rollouts/request_failures.py)."""
 
     ref: int
     reply_to: str
@@ -350,8 +354,8 @@ MAX_SHORT_TAIL = 10_000
 
 
 class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
-    """Which output to read: of each replica of a service, or of one task, at most the last `tail` lines after
-    `since_ns` (since 1970)."""
+    """Which output to read: that of each replica of a service, or of one task. At most the last `tail` lines after
+    `since_ns` (since 1970) are read."""
 
     service: str | None = None
     task: int | None = None
@@ -367,7 +371,8 @@ class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
     is_previous: bool = False
     """Only the last removed replica of each slot."""
     reading: str = ""
-    """A unique name under which further pages can be requested. Without it, there is only one, of a limited size."""
+    """A unique name under which further pages can be requested. Without a name, there is only one page, of a limited
+    size."""
     step: Literal["begin", "continue", "end"] = "begin"
     until_ns: int | None = None
     """Only lines up to this time. Hosts before 0.7.0 ignore it."""

@@ -1,4 +1,7 @@
-"""Questions about the request log of one host. They go to its DomainPublisher, which is called `name` in the answer."""
+"""Questions about the request log of one host.
+
+They go to the host's DomainPublisher, which identifies itself as `name` in the answer.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +23,8 @@ class ReadRequests(OutputSelection, frozen=True, kw_only=True, gc=False):
 
 
 class RequestPage(TypedDict):
-    """Lines as `programs/request_log.py` stores them. They are all that were selected after `since_ns`, where the
-    `tail` begins, and up to `read_ns`."""
+    """A page of request lines, in the format of `programs/request_log.py`. It has all selected lines after `since_ns`,
+    where the `tail` begins, and up to `read_ns`."""
 
     lines: list[str]
     since_ns: int
@@ -36,8 +39,8 @@ class RequestPage(TypedDict):
 
 
 class CountRequests(Message, frozen=True, kw_only=True, gc=False):
-    """The value of the `NodeAnswer` lists the slots of a service whose intervals have this length, each with the
-    numbers of `programs.request_log.SLOT`."""
+    """Ask for the request counts of a service in intervals of `interval_s`. The value of the `NodeAnswer` is a list of
+    slots, one per interval, each with the numbers of `programs.request_log.SLOT`."""
 
     ref: int
     reply_to: str

@@ -77,7 +77,7 @@ class NodeSpec(Message, frozen=True, kw_only=True, gc=False):
     capacity: int
     resources: dict[str, int] = {}
     host_id: str = ""
-    """Which host runs it; empty: the first one, or the only process."""
+    """The ID of the host that runs the node. Empty for the first host, or if there is only one process."""
 
     @property
     def address(self) -> str:

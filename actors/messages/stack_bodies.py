@@ -41,8 +41,8 @@ def name_stack(document: Mapping[str, Any], name: str | None, env_files: Sequenc
 def make_stack_body(
     document: Mapping[str, Any], variables: Mapping[str, object] | None = None, profiles: Sequence[str] = ()
 ) -> dict[str, Any]:
-    """Return a body in which profiles apply. Without `variables`, dollar signs in the document are ordinary text. The
-    key `stack` is left out."""
+    """Build the request body for a stack, in a form in which the server applies profiles. Without `variables`, dollar
+    signs in the document are ordinary text. The key `stack` is left out."""
     body = {key: value for key, value in document.items() if key != "stack"}
     if "document" not in body:
         if variables is None and not _has_profiles(body):
@@ -67,7 +67,8 @@ def _escape_dollars(value: Any) -> Any:
 
 
 def describe_namesakes(verb: str, name: str, services: Iterable[Mapping[str, Any]]) -> str | None:
-    """Warn that a new service has the name that one of these has in its Compose file. None if it does not."""
+    """Return a warning if a new service is named like one of `services` is in its stack's Compose file, and None
+    otherwise."""
     meant = [
         service["name"]
         for service in services

@@ -27,9 +27,9 @@ class SurveyImage(Message, frozen=True, kw_only=True, gc=False):
 
 
 class OpenUpload(Message, frozen=True, kw_only=True, gc=False):
-    """To an engine: expect the image with this configuration, of whose layers the topmost follow with these `sizes`.
-    The answer is the ID of the upload. `owner` names the cluster and the stack, and `is_limited` means that a token for
-    single stacks sends it."""
+    """To an engine: expect an image with this configuration. Only its topmost layers will be sent, with these `sizes`.
+    The answer is the ID of the upload. `owner` names the cluster and the stack, and `is_limited` means that the
+    sender's token is limited to specific stacks."""
 
     ref: int
     reply_to: str

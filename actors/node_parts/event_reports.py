@@ -32,8 +32,8 @@ class EventReports:
         self._report(self.reported_index)
 
     def _report(self, after: int, is_again: bool = False) -> None:
-        """The unreported events in the state after this entry. A new leader starts once it has applied everything
-        that it found in its log, because only then does it know what was reported."""
+        """Broadcast the unreported events of the entries after index `after`. A new leader only starts to report once
+        it has applied everything that it found in its log, because only then does it know what was already reported."""
         unreported = self._node.state.unreported
         if unreported.last <= after or self._node.loop is None:
             return
@@ -46,7 +46,7 @@ class EventReports:
         self.reported_index = unreported.last
 
     def _with_votes(self, happening: Happening) -> Happening:
-        """Whether a new node votes is not part of the state, but known to the consensus."""
+        """Add to each `node-added` event whether the node votes. Only Raft knows this; it is not part of the state."""
         if all(event.kind != "node-added" for event in happening.events):
             return happening
         voters = self._node.raft.membership.names.voters

@@ -10,7 +10,8 @@ from ..state.values.notifications import Receiver
 from .interface import NodeAccess
 
 _TAGS = b"-receiver"
-"""The encoded commands about receivers contain this, so that few others have to be decoded."""
+"""A byte string that every encoded command about receivers contains, so that most other commands need not be
+decoded."""
 
 
 def receivers_in_log(node: NodeAccess) -> tuple[Receiver, ...]:

@@ -28,13 +28,13 @@ from .interface import NodeAccess
 from .receivers import receivers_in_log
 
 LEADER_HEARD_S = 5
-"""After this time without a word from a leader, a node does not know how its cluster is."""
+"""After this long without a message from a leader, a node no longer knows the state of its cluster."""
 LOG_LIMIT = 1000
 """The maximum number of entries in an answer. Longer ranges are answered with the newest ones."""
 
 
 class NodeViews:
-    """Every node answers by what it knows, without asking the leader."""
+    """Answers questions about a node from what the node itself knows, without asking the leader."""
 
     def __init__(self, node: NodeAccess, relay: AgentRelay) -> None:
         self._node, self._relay = node, relay

@@ -36,8 +36,8 @@ _MENTION = re.compile(
 
 
 def deliver(order: dict[str, Any]) -> str:
-    """Send a message, and return why it did not arrive. The result is empty if it did, or if there is no title and it
-    could be sent."""
+    """Send a message, and return why it did not arrive, or an empty string if it did. Without a title, only check
+    whether a message could be sent."""
     if order["is_heartbeat"]:
         return _request(order["url"], None)
     order = order | {"url": _as_apprise_knows(order["url"])}
@@ -108,8 +108,8 @@ def _size(text: str) -> int:
 
 
 def _fitted(text: str, room: int) -> str:
-    """Cut the middle out of a text that is too long. It begins with the reason, and ends with the command that
-    helps."""
+    """Shorten a text that is too long by cutting out its middle, because it begins with the reason and ends with the
+    command that helps."""
     shown = text
     half = min(len(text), room) // 2
     while _size(shown) > room and half:
@@ -135,8 +135,8 @@ def _post(url: str, order: dict[str, Any]) -> str:
 
 
 def _request(url: str, body: bytes | None) -> str:
-    """Send a request, which is a heartbeat if it has no body. Nearly all monitors accept GET for that, and the others
-    get a POST."""
+    """Send a request, which is a heartbeat if it has no body. Nearly all monitors accept a GET as a heartbeat; one that
+    refuses it gets a POST."""
     headers = {"User-Agent": "Raftyard"} | ({} if body is None else {"Content-Type": "application/json"})
     parts = urlsplit(url)
     user, _, host = parts.netloc.rpartition("@")

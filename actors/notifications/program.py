@@ -1,4 +1,5 @@
-"""Runs delivery.py for each message: the libraries for many services take memory, which is free again afterwards."""
+"""Runs delivery.py as a separate process for each message, so that the memory of the libraries for the many messaging
+services is freed afterwards."""
 
 from __future__ import annotations
 

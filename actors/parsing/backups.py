@@ -27,7 +27,8 @@ machine's files."""
 
 
 def with_stated_pause(backup: object) -> object:
-    """Record `pause: false` in the JSON of a backup. A spec could not tell it from the default."""
+    """Record an explicit `pause` in the JSON of a backup as `never_pause`, because a spec cannot tell `pause: false`
+    from the default."""
     if not isinstance(backup, Mapping) or not isinstance(backup.get("pause"), bool):
         return backup
     return {**backup, "never_pause": not backup["pause"]}

@@ -65,7 +65,7 @@ def service_requests(body: object) -> tuple[ServiceRequest, ...]:
 
 
 def list_derived_names(body: Mapping[str, Any], requests: tuple[ServiceRequest, ...]) -> tuple[str, ...]:
-    """List the names in a valid call that come from descriptions with more than ASCII."""
+    """List the service names in a valid call that were derived from descriptions with non-ASCII characters."""
     if all(request.description.isascii() for request in requests):
         return ()
     pairs = zip(requests, _containers(body), strict=True)

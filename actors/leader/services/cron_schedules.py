@@ -35,7 +35,7 @@ def check_schedule(spec: ServiceSpec) -> None:
 
 
 def check_times(spec: Scheduled, path: str) -> None:
-    """Raises InvalidCall for a single schedule, which is at this path."""
+    """Check a single schedule, and raise InvalidCall if it is invalid. `path` is its location in the document."""
     try:
         time_in(spec.time_zone, 0)
     except UnknownZone as error:
@@ -56,17 +56,18 @@ def check_schedules(stack: str, services: Iterable[tuple[str, ServiceSpec]]) -> 
 
 
 def due_after(spec: Scheduled, wall_ms: int) -> int | None:
-    """The first time after this one, or None if there is none within 50 years. Raises WrongSchedule."""
+    """Return the first scheduled time after `wall_ms`, or None if there is none within 50 years. Raises
+    WrongSchedule."""
     return next((due for due in _times(spec, wall_ms, is_back=False) if due > wall_ms), None)
 
 
 def due_before(spec: Scheduled, wall_ms: int) -> int | None:
-    """The last time up to this one. Raises WrongSchedule."""
+    """Return the last scheduled time at or before `wall_ms`. Raises WrongSchedule."""
     return next((due for due in _times(spec, wall_ms + 1, is_back=True) if due <= wall_ms), None)
 
 
 def how_often(spec: Scheduled, after_ms: int, until_ms: int, most: int) -> int:
-    """The number of times between two times, counted up to `most`."""
+    """Count how often the schedule is due after `after_ms` and up to `until_ms`. Counting stops at `most`."""
     count, due = 0, due_after(spec, after_ms)
     while due is not None and due <= until_ms and count < most:
         count, due = count + 1, due_after(spec, due)
@@ -89,7 +90,8 @@ def _keeps_local_time(spec: Scheduled) -> bool:
 
 
 def _times(spec: Scheduled, wall_ms: int, *, is_back: bool) -> Iterator[int]:
-    """All times in order. In the hour that occurs twice, the first one may be before the start; callers check this."""
+    """Yield the scheduled times in order, starting from `wall_ms`. In the hour that occurs twice, the first result may
+    be before the start; callers check this."""
     if len(spec.schedule) > LONGEST:
         raise WrongSchedule(f"longer than {LONGEST} characters")
     try:

@@ -19,15 +19,16 @@ ROOM_WAIT_MS = 500
 
 
 class Departures(Controller):
-    """Moves leaving services through their phases. It proposes alone, so that no plan starts a successor on data to
-    which its predecessor returns."""
+    """Moves leaving services through their phases. Its commands are proposed alone, so that no plan starts a successor
+    on data to which its predecessor returns."""
 
     proposes_alone = True
 
     def __init__(self, term: Term) -> None:
         super().__init__(term)
         self._waiting_since_ms: dict[tuple[str, int, tuple[str, ...]], int | None] = {}
-        """By leaving service, deployment, and the services that wait for room. None once that has been examined."""
+        """Since when a release has been waiting for room. The key is the leaving service, the deployment, and the
+        waiting services. The value becomes None once the case has been examined."""
 
     def next_deadline_ns(self) -> int | None:
         state = self.leader.state
@@ -93,7 +94,7 @@ def _is_update_stuck(state: ClusterState, member: Service) -> bool:
 
 
 def _list_helped(state: ClusterState, leaver: Service, term: int, now_ms: int) -> list[str]:
-    """List the services that get a replica once the leaving ones of this stack are gone, and not before."""
+    """List the services that can start a replica only after the leaving services of this stack have been removed."""
     copy = fork(state)
     before = _list_starting(copy, now_ms)
     for other in state.service_table().departing():

@@ -21,7 +21,7 @@ from ...state.values.task_states import TaskState
 from ...units import NS_PER_S
 
 NEEDED_NS = 10 * NS_PER_S
-"""How long a node keeps preparing for a plan that is no longer made."""
+"""How long a node keeps preparing an image after the last plan that needed it."""
 
 
 class ImagePreparation:
@@ -68,8 +68,8 @@ class ImagePreparation:
         return msgspec.structs.replace(plan, services=tuple(kept)), tuple(new)
 
     def _missing_images(self, state: ClusterState, part: ServicePlan) -> dict[str, Template]:
-        """The nodes on which new containers of this part would have to wait for their image, although they replace
-        running ones."""
+        """Find the nodes that still lack an image that this part of a plan needs before it replaces running
+        containers."""
         if part.retires and not part.preempted_by and state.is_in_way_of_step(part.service):
             return self._missing_for_steps(state, part.service)
         if part.starts and (missing_fillers := self._missing_for_volumes(state, part)):
@@ -89,7 +89,8 @@ class ImagePreparation:
         return missing
 
     def _missing_for_steps(self, state: ClusterState, name: str) -> dict[str, Template]:
-        """Find the next image that each node lacks, of a service that is about to stop and of its `pre_start` steps."""
+        """For each node, find the next image that it lacks: that of a service that is about to stop, or that of one of
+        its `pre_start` steps."""
         services, table = state.service_table(), state.node_table()
         names = [name, *[step.name for step in steps_of(services.known(name), services)]]
         nodes = [table.records[number] for number in state.desired_tasks(name).on(table.ready).node_numbers()]
@@ -119,8 +120,8 @@ class ImagePreparation:
         return told is not None and not told.problem and told.image == template.image != ""
 
     def why_not_ready(self, state: ClusterState, service: str, node: str, now_ns: int) -> str | None:
-        """Ask a node to prepare for the replicas of a service. Returns None while it prepares, and then an empty text,
-        or why it cannot get the image."""
+        """Ask a node to prepare for the replicas of a service. Returns None while the node is preparing, an empty
+        string once it is ready, or the reason why it cannot get the image."""
         template, record, known = state.template_to_start(service), state.node(node), state.service(service)
         if template is None or not template.image or record is None or known is None or not known.replicas:
             return ""
@@ -134,7 +135,8 @@ class ImagePreparation:
         return f"{node} cannot get the image of {service}: {problem}" if problem else None
 
     def _find_problem(self, node: str, template: Template) -> str:
-        """Return why a node cannot get an image, unless the service was deployed again since it has tried."""
+        """Return why a node cannot get an image. A failure is ignored if the service has been deployed again since the
+        node tried."""
         told = self._told.get(node, {}).get((template.service, template.version))
         return told.problem if told is not None and told.attempt == template.attempt else ""
 

@@ -47,7 +47,7 @@ class Planner(Controller):
         self._repair: commands.Plan | None = None
         """The last repair that was proposed since the last tick."""
         self._repairs_wait = False
-        """Repairs wait for the next tick, because the last one would be proposed again."""
+        """Whether repairs wait for the next tick, because planning now would only repeat the last repair."""
         self._restraint = NO_RESTRAINT
         """The restraint of the last plan."""
         self._visits: dict[str, tuple[tuple[str, int], ...]] = {}

@@ -10,7 +10,8 @@ from ..controller import Controller
 
 
 class Replacements(Controller):
-    """Proposes nothing for an ordinary release, because a new image does not change the decision."""
+    """Proposes how to replace the changed services for which this is undecided. An ordinary release needs no proposal,
+    because a new image does not change the decision."""
 
     proposes_alone = True
 

@@ -30,21 +30,24 @@ from ..term import Term
 
 COPIES = 2
 _REPEATS = Backoff(first_s=(1.0,), longest_s=300.0)
-"""Nodes confirm the version of their assignments, which does not cover what is added here, so that is repeated."""
+"""How often assignments are sent again after the selection has changed. Nodes confirm only the version of their
+assignments, which does not cover the spare images, so a loss would go unnoticed."""
 
 
 class _Image(msgspec.Struct):
     """An image, and the numbers of the nodes that need it.
 
-    `template` belongs to the first service with the image. The nodes are either `assigned` replicas with it, have
-    `started` one, or have any replica of these services, so that an update will need the image there."""
+    `template` belongs to the first service that uses the image. `assigned` are the nodes that were assigned a replica
+    with the image, and `started` those that have started one. `serving` are the nodes with any replica of these
+    services, where an update will need the image.
+    """
 
     template: Template
     assigned: set[int] = set()
     started: set[int] = set()
     serving: set[int] = set()
     is_unused: bool = False
-    """Whether it is a build for a version that has yet to get a replica."""
+    """Whether the image was built for a version that has no replica yet."""
 
 
 class SpareImages(Controller):
@@ -66,7 +69,8 @@ class SpareImages(Controller):
         self._repeats: Backoff | None = None
         self._has_begun = False
         self._selected_for: object = None
-        """What the selection has followed from. None if it has to be made again."""
+        """The applied index and the unusable nodes at the time of the last selection. None if the selection has to be
+        made again."""
 
     def templates(self, node: str) -> list[Template]:
         """List the templates whose images a node should get."""
@@ -77,7 +81,8 @@ class SpareImages(Controller):
             self._statuses[report.node], self._selected_for = report.images, None
 
     def begin_round(self) -> None:
-        """Select before the first assignments of a term, which would otherwise release the images."""
+        """Select the spare nodes before the first assignments of a term are sent. Otherwise, those assignments would
+        release the images."""
         if not self._has_begun:
             self._has_begun = True
             self._update_selection()
@@ -211,7 +216,8 @@ def _container_nodes(state: ClusterState) -> list[NodeRecord]:
 
 
 def _find_places(state: ClusterState) -> dict[str, str]:
-    """Return what each node with containers fails with: its host, or on a single host its engine."""
+    """Return the failure domain of each node that runs containers: its host or, if there is only one host, its
+    engine."""
     table = state.node_table()
     present = [node for node in table.present() if "container" in node.runtimes]
     has_hosts = len({node.host_id for node in present}) > 1
@@ -219,8 +225,9 @@ def _find_places(state: ClusterState) -> dict[str, str]:
 
 
 def _find_movable_images(state: ClusterState) -> dict[str, _Image]:
-    """Find the current images of the services that would continue elsewhere, by their pinned names. An image waits
-    for the end of its release, which needs the line and the disks first, and may be rolled back."""
+    """Find the current images of the services that can fail over to another host, by their pinned names. An image is
+    left out until its release has ended, because the release needs the network and the disks first, and may be rolled
+    back."""
     places, table = _find_places(state), state.node_table()
     if len(set(places.values())) < COPIES:
         return {}
@@ -264,8 +271,8 @@ def _list_resting_images(state: ClusterState) -> list[str]:
 
 
 def _find_local_images(state: ClusterState, known: Collection[str]) -> dict[str, _Image]:
-    """Find the images without a registry from which replicas would start, by their pinned names. These include the
-    `known` ones, which the log does not reveal."""
+    """Find the images without a registry from which replicas would start, by their pinned names. `known` lists further
+    images without a registry, which cannot be recognized as such from the log."""
     by_name: dict[str, _Image] = {}
     services = state.service_table()
     for service in services:

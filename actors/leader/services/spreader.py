@@ -1,4 +1,4 @@
-"""Spreads a service again that runs on fewer hosts than it could, as after a failure or a drain.
+"""Redistributes the replicas of a service that runs on fewer hosts than it could, as after a failure or a drain.
 
 A move adds a replica on the better host. Once that runs, the service has one too many, and an ordinary plan stops one
 on the host that has the most. A new leader knows nothing of a move, so it stops the additional replica unless it runs.
@@ -28,7 +28,7 @@ START_MS = 600_000
 RETRY_MS = 600_000
 """The time until the next move of a service after one has failed. It doubles with each failure."""
 EVERY_MS, RARELY_MS = 2_000, 10_000
-"""How often services are examined. Rarely if nothing has changed for twice CALM_MS."""
+"""How often services are examined. RARELY_MS applies once nothing has changed for twice CALM_MS."""
 MAX_MOVES = 4
 """The maximum number of services with a move in progress."""
 

@@ -1,4 +1,5 @@
-"""Asks the members of databases with standbys how they are, proposes what follows, and sends them their orders."""
+"""Polls the members of databases with standbys, proposes the resulting decisions, and sends the members their
+orders."""
 
 from __future__ import annotations
 
@@ -87,7 +88,7 @@ class Standbys(Controller):
                 self.leader.send_to_node(node, message)
 
     def on_members_report(self, report: MembersReport) -> None:
-        """Record how members are. A node can only speak for its own tasks."""
+        """Record the reported status of members. A node can only report on its own tasks."""
         number, were_complete = self.leader.state.node_table().number(report.node), self._are_complete()
         for status in report.members:
             for member, task in self._tasks.get(status.service, {}).items():

@@ -20,13 +20,15 @@ from ..controller import Controller
 from ..term import Term
 
 AGAIN_NS = NS_PER_S
-"""The time between two questions. Nodes without a replica of the service are not awaited for longer."""
+"""The interval at which nodes are asked again. It is also the longest wait for nodes without a replica of the
+service."""
 MAX_WAIT_NS = 5 * NS_PER_S
 """After this time, an update begins without the missing answers."""
 
 
 class _Room(msgspec.Struct, kw_only=True):
-    """The memory for one update. Reports count from `round` on, and `short` is None until they are complete."""
+    """The memory measurement for one update. Only reports from `round` or later count, and `short` is None until all of
+    them have arrived."""
 
     template: int
     round: int
@@ -44,14 +46,16 @@ class UpdateRoom(Controller):
         super().__init__(term)
         self._rooms: dict[str, _Room] = {}
         self._lacks: dict[str, tuple[int, NoMemoryForUpdate]] = {}
-        """By service, with its template. These outlast the update, so that its verdict can say why it stopped first."""
+        """The memory shortage of each service, with the template that it concerns. An entry outlasts the update, so
+        that the verdict can explain why the old replicas were stopped first."""
         self._reports: dict[str, MemoryReport] = {}
         self._round = self._asked_ns = 0
         self.short: tuple[tuple[str, tuple[str, ...] | None], ...] = ()
         """See `Restraint.short_of_memory`."""
 
     def find_lack(self, record: ServiceRecord) -> NoMemoryForUpdate | None:
-        """Say why the update to the current version could not start first anywhere."""
+        """Return the memory shortage, if any, that kept the update to the current version from starting a new replica
+        before stopping an old one on any node."""
         template, lack = self._lacks.get(record.name, (0, None))
         if lack is None or template != record.template or (lack.starts_first and record.name not in self._rooms):
             return None

@@ -16,12 +16,12 @@ from ...units import NS_PER_S
 KEPT = 60
 """The number of samples. With a round of measurements every 15 s, these are 15 minutes."""
 APART_S = 10
-"""Rounds that follow each other sooner replace the previous sample."""
+"""A sample that comes less than this many seconds after the previous one replaces it."""
 METRICS: tuple[Literal["cpu_milli", "memory_mib"], ...] = ("cpu_milli", "memory_mib")
 
 
 class SavedUsage(msgspec.Struct, frozen=True, kw_only=True):
-    """A history for the disk."""
+    """A usage history in the form in which it is saved to disk."""
 
     at_ns: tuple[int, ...] = ()
     used: dict[str, bytes] = {}
@@ -52,7 +52,7 @@ class UsageHistory:
         return SavedUsage(at_ns=tuple(self._at_ns), used=used)
 
     def add(self, now_ns: int, totals: Mapping[str, Mapping[str, float]]) -> None:
-        """The total usage of each service by metric, at this time."""
+        """Record a sample: the total usage of each service by metric, at `now_ns`."""
         if not self._at_ns or now_ns - self._at_ns[-1] >= APART_S * NS_PER_S:
             self._at_ns = [*self._at_ns, now_ns][-self._kept :]
             for samples in self._used.values():

@@ -86,7 +86,8 @@ class UsageRounds(Controller):
     def __init__(self, term: Term) -> None:
         super().__init__(term)
         self.is_being_evaluated = False
-        """Set by the autoscaler. Meanwhile, no round begins, because it would change the results."""
+        """Whether the autoscaler is evaluating the results. No round begins meanwhile, because that would change
+        them."""
         self.measured = Measured()
         """The latest usage by node and replica, for placement."""
         self.history = UsageHistory()

@@ -1,1 +1,1 @@
-"""What the leader does for volumes, and says about them."""
+"""The leader's controllers for volumes, and its answers to questions about them."""

@@ -1,4 +1,4 @@
-"""Finds data that a user expects in the backups of a volume, although they lack it."""
+"""Finds data that a user expects in the backups of a volume, but that is missing from them."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def find_gaps(state: ClusterState, backed_up: tuple[BackedUp, ...]) -> Iterator[
 
 
 def _may_have_files(path: AnonymousPath, record: BackupRecord | None) -> bool:
-    """An anonymous volume counts as having data, until a backup has found it empty."""
+    """Check whether an anonymous volume may contain files. It is assumed to, until a backup has found it empty."""
     return record is None or path not in record.empty
 
 
@@ -54,7 +54,7 @@ def _find_hidden_data(volume: str, anonymous: list[AnonymousPath]) -> Iterator[P
 def _find_misplaced_databases(
     state: ClusterState, volume: str, anonymous: list[AnonymousPath]
 ) -> Iterator[ProblemView]:
-    """The volume is mounted where its database does not write."""
+    """Find databases that do not write to the path at which the backed-up volume is mounted."""
     for path in anonymous:
         service = state.service(path.service)
         mount = None if service is None or path.is_below else find_data_mount(service.spec, [path.path])

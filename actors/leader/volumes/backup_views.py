@@ -79,8 +79,8 @@ def backups_view(
 
 
 def _collect_settings(state: ClusterState) -> dict[str, BackedUp]:
-    """Collect the backup settings of all volumes. Backups outlast the service that had their settings, and then only
-    their repository is known."""
+    """Collect the backup settings of all volumes. If the service that defined the settings is gone, its backups remain,
+    but only their repository is known."""
     former = {
         name: BackedUp(name, "", VolumeBackup(volume=name, to=record.to))
         for name, record in state.volumes.backups().items()

@@ -58,7 +58,7 @@ class VolumeBackups(Controller):
         self._stuck: dict[str, VolumeJobStatus] = {}
         """The last report of each volume's job before its end."""
         self._lost_ns: dict[str, int] = {}
-        """Since when the data of volumes cannot be reached."""
+        """For each volume with unreachable data, the time since which it has been unreachable."""
         self._next: dict[tuple[str, str, int], int | None] = {}
         """The next scheduled time, by schedule, time zone and last handled time."""
 
@@ -204,7 +204,8 @@ class VolumeBackups(Controller):
         return now_ns - since_ns >= after_s * NS_PER_S and _can_restore(record, wall_ms)
 
     def _due_job(self, backup: BackedUp, record: BackupRecord | None, wall_ms: int) -> tuple[BackupJobKind, int] | None:
-        """Decide what to do with a volume now, and up to which time this handles its schedule."""
+        """Return the kind of job that is due for a volume, if any, and the time up to which that job covers the
+        volume's schedule."""
         if record is None:
             return "list", wall_ms
         # An older version may have taken a refusal for the answer that there are no backups.
@@ -238,7 +239,7 @@ class VolumeBackups(Controller):
         return None
 
     def _next_scheduled_ms(self, backup: BackedUp, after_ms: int) -> int | None:
-        """Find the first scheduled time after this one."""
+        """Find the first scheduled time after `after_ms`."""
         settings = backup.settings
         key = settings.schedule, settings.time_zone, after_ms
         if settings.schedule and key not in self._next:

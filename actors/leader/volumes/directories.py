@@ -1,4 +1,5 @@
-"""Asks all engines what they have in directories without a place in the log (`state/volumes/directories.py`)."""
+"""Asks all engines about the contents of directories whose location is not in the log yet
+(`state/volumes/directories.py`)."""
 
 from __future__ import annotations
 

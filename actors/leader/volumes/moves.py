@@ -20,16 +20,17 @@ from ..services.image_preparation import ImagePreparation
 from ..term import Term
 
 LITTLE_MIB = 64
-"""A round that has copied no more than this is the last one before replicas are stopped."""
+"""Once a round of copying transfers no more than this, replicas are stopped for the final round."""
 MAX_ROUNDS = 4
-"""The number of rounds after which replicas are stopped in any case, because they write as fast as this copies."""
+"""The number of rounds after which replicas are stopped in any case, because they write data as fast as it is
+copied."""
 DRAINED_MS = 100
 """The interval at which volumes of draining nodes are examined."""
 _END = "", ""
-"""Instead of a volume, once all have been examined."""
+"""The sentinel that the search for a volume to move returns once all volumes have been examined."""
 PATIENCE_S = {"copying": 600.0, "stopping": 10.0, "finishing": 10.0}
-"""How long a move waits for a host that does not respond. In the last two phases, its replicas are stopped, so they
-continue where the data is before the move goes on."""
+"""How long a move waits for a host that does not respond, by phase. In the last two phases, the replicas are stopped.
+After the wait, they therefore resume on the host that has the data, until the move can continue."""
 
 
 class VolumeMoves(Controller):
@@ -46,7 +47,7 @@ class VolumeMoves(Controller):
         self._services: dict[int, tuple[int, tuple[str, ...]]] = {}
         """By the ID of a move: the log entry, and the services that used its volumes then."""
         self._drained_index = 0
-        """The log entry since which volumes have been examined that have to leave draining nodes."""
+        """The applied index at which the last search for volumes on draining nodes began."""
         self._drained: Iterator[tuple[str, str] | None] | None = None
         """The volumes that remain to be examined."""
         self._drained_ns = 0
@@ -189,7 +190,7 @@ class VolumeMoves(Controller):
 
 
 def _host_of(state: ClusterState, node: str, here: str, founder: str) -> str:
-    """The ID of a node's host. Empty if it is this one."""
+    """Return the ID of a node's host, or an empty string if that host is `here`."""
     record = state.node(node)
     return "" if record is None or record.host_id == here else record.host_id or founder
 
@@ -204,7 +205,8 @@ def _unreachable_node(state: ClusterState, move: VolumeMove) -> str:
 
 
 def _silent_user(state: ClusterState, move: VolumeMove) -> str:
-    """Find a silent node that may still run a replica that has to stop. Another node has the same engine."""
+    """Find a silent node that may still run a replica that has to stop. Its engine is still reachable through another
+    node."""
     if move.phase != "stopping":
         return ""
     return next(filter(None, map(state.volumes.silent_user, move.volumes)), "")

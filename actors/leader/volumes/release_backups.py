@@ -12,11 +12,12 @@ from ...state.values.releases import BackupWait, ReleaseBackup
 from ...state.volumes.backed_up import BackedUp
 
 SETTLING_SHARE = 1 / 3
-"""The share of its time for which a backup waits for replicas that are starting."""
+"""The fraction of its time limit that a backup spends waiting for replicas that are starting."""
 
 
 def decide_step(state: ClusterState, subject: Subject, wait: BackupWait, now_ms: int) -> DecideReleaseBackups | None:
-    """Return None while there is nothing to do but wait. `now_ms` is on the cluster clock."""
+    """Decide the next step for a release's backups, or return None if there is nothing to do but wait. `now_ms` is on
+    the cluster clock."""
     until_ms = now_ms + round(wait.within_s * 1_000)
     if wait.until_ms:
         until_ms = min(until_ms, wait.until_ms)  # A later deployment can only shorten the time.
@@ -50,7 +51,7 @@ def decide_step(state: ClusterState, subject: Subject, wait: BackupWait, now_ms:
 
 
 def _find_obstacle(state: ClusterState, backup: ReleaseBackup, *, is_wanted: bool) -> str:
-    """Say why a backup that has not ended never will."""
+    """Return why an unfinished backup can never finish, or an empty string if it still can."""
     record = state.volumes.backups().get(backup.volume)
     job = None if record is None else record.job
     if backup.has_ended:

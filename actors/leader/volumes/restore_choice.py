@@ -51,7 +51,7 @@ def _is_too_old(backup: Snapshot, backups: Sequence[Snapshot], settings: VolumeB
 
 
 def has_missed_two(settings: VolumeBackup, last_ms: int, wall_ms: int) -> bool:
-    """Whether the schedule was due twice since then."""
+    """Whether the schedule has been due at least twice since `last_ms`."""
     if not settings.schedule:
         return False
     try:

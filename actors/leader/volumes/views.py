@@ -17,8 +17,8 @@ def volume_names(state: ClusterState) -> list[str]:
 
 
 def lost_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str] | None:
-    """The volumes whose newest data could leave the cluster with these nodes. A node that shares its engine with a
-    remaining node takes nothing along. None if no replica is real."""
+    """List the volumes whose newest data could be lost if these nodes left the cluster. No data is lost with a node
+    that shares its engine with a remaining node. Returns None if no replica is real."""
     table = state.node_table()
     if not table.has_real:
         return None
@@ -46,7 +46,7 @@ def _leaves_with(volumes: VolumeTable, name: str, engines: Collection[str]) -> b
 def volume_view(
     state: ClusterState, name: str, users: list[str], address: Callable[[str], str], moves: VolumeMoves | None
 ) -> responses.VolumeSummary:
-    """Where the data is, and all copies. `users` are the services that mount it."""
+    """Describe where a volume's data is, and list all its copies. `users` are the services that mount it."""
     table, volumes = state.node_table(), state.volume_table()
     used = volumes.engines_with(name)
     copies: list[responses.VolumeCopy] = []

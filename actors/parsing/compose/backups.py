@@ -17,9 +17,11 @@ _BACKUP = (
 )
 _KEEP = ("last", "hourly", "daily", "weekly", "monthly", "yearly")
 EMPTY_PASSWORD = "<empty>"
-"""Stands for a password whose variable is not set. Only the server knows whether it has a stored one."""
+"""A placeholder for a password whose variable is not set. Only the server knows whether it has a stored password to use
+instead."""
 RESTORE_AFTER_S = 600.0
-"""How long the host with the data has to be down with `on_loss: restore`. A restart takes less."""
+"""With `on_loss: restore`, how long the host with the data has to be down before a backup is restored. This is longer
+than a restart takes."""
 
 
 def read_backups(drafts: Mapping[str, Draft], shared: Shared, notes: Notes) -> None:

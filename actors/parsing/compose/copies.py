@@ -35,7 +35,7 @@ def read_copies(document: object) -> int:
 
 
 def refuse_copies_in(part: object, path: str) -> None:
-    """Raise InvalidCall if this part of a document, or its `x-raftyard`, has the setting."""
+    """Raise InvalidCall if this part of a document, or its `x-raftyard`, contains the key `copies`."""
     if isinstance(part, Mapping):
         for place, keys in ((path, part), (f"{path}.x-raftyard", part.get("x-raftyard"))):
             if isinstance(keys, Mapping) and "copies" in keys:

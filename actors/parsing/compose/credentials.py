@@ -1,4 +1,4 @@
-"""Hides the credentials in the text of a Compose file, so that everybody may read it, and it can be deployed again."""
+"""Hides the credentials in the text of a Compose file, so that anybody may read it and it can still be deployed."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ def without_credentials(
     specs: Mapping[str, ServiceSpec],
     variables: Mapping[str, str] | None = None,
 ) -> str:
-    """Return the text with `<hidden>` in place of credentials. The result is empty unless it could be sent back, with
-    these variables, without changing the `specs` of its services."""
+    """Return the text with `<hidden>` in place of credentials. Returns an empty string if deploying that text again,
+    with these variables, would change the `specs` of its services."""
     parts = []
     at = 0
     before = ""
