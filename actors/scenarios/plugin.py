@@ -7,11 +7,11 @@
             cluster.wait("5s")  # Until the cluster has noticed the fault, every check would see the old state.
             cluster.expect(replicas={"web": 10})
 
-`--scenario-seeds N` runs every file, and every test with the fixture, with N seeds (starting at `--scenario-seed`).
-If a `sometimes` holds with none of them, the seed that ends last reports an error.
-An actor that crashes fails the test, unless the test has the marker `expect_crash` or gets the exception itself.
-So does a wait that virtual time refuses, even if the program catches the exception.
-The plugin is part of every pytest run where Raftyard is installed, so it imports nothing before it is needed.
+`--scenario-seeds N` runs every file, and every test with the fixture, with N seeds (starting at `--scenario-seed`). If
+a `sometimes` condition holds with none of these seeds, the test that finishes last reports an error. An actor that
+crashes fails the test, unless the test has the marker `expect_crash` or catches the exception itself. A wait that
+virtual time refuses also fails the test, even if the program catches the exception. The plugin is part of every pytest
+run where Raftyard is installed, so it imports nothing before it is needed.
 """
 
 # Types are checked where pytest is not installed, too.
@@ -59,8 +59,8 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
 
 
 def _keep_bytecode(pluginmanager: pytest.PytestPluginManager) -> None:
-    """pytest compiles the whole package of a plugin again to rewrite its assertions, which takes seconds. It has no
-    public way to prevent that."""
+    """Stop pytest from rewriting the assertions in Raftyard's own modules. Otherwise, pytest recompiles the whole
+    package of a plugin, which takes seconds. It has no public way to prevent that."""
     hook = getattr(pluginmanager, "rewrite_hook", None)
     marked: set[str] = getattr(hook, "_must_rewrite", set())
     marked -= {name for name in marked if name.partition(".")[0] == "raftyard"}
@@ -89,7 +89,7 @@ def _stop_collecting_sometimes() -> None:
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
-    """A scenario file, which contains tests."""
+    """Collect a scenario file as a source of tests."""
     if not file_path.name.endswith(_END):
         return None
     if not (parent.session.isinitpath(file_path) or _is_ours(file_path)):
@@ -99,7 +99,8 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Col
 
 
 def _is_ours(path: Path) -> bool:
-    """Other tools use the same ending. A file of ours may have a typo, so it need not have all required keys."""
+    """Whether the file looks like a Raftyard scenario, since other tools use the same suffix. A scenario may contain a
+    typo, so it need not have all required keys."""
     content = path.read_bytes().replace(b"\0", b"")  # UTF-16 and UTF-32 have these between the letters.
     keys = set(re.findall(rb"""\b(scenario|version|steps|chaos|cluster|always)["']?:""", content))
     return len(keys) >= (2 if b"scenario" in keys else 3)
@@ -114,7 +115,8 @@ class ScenarioFile(pytest.File):
     """A scenario, with one test for each seed."""
 
     def collect(self) -> Iterator[pytest.Item]:
-        """An invalid file is a single test, which fails with its errors."""
+        """Yield one test for each seed. The file is only read when a test runs, so an invalid file fails that test with
+        its errors."""
         for seed in _seeds(self.config):
             name = self.path.name.removesuffix(_END) + ("" if seed is None else f"[seed-{seed}]")
             yield ScenarioItem.from_parent(self, name=name, seed=seed)
@@ -239,7 +241,7 @@ class _SeedCampaigns:
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Tests with the fixture run with every requested seed."""
+    """Parametrize the tests that use the `cluster` fixture with every requested seed."""
     if "cluster_seed" in metafunc.fixturenames and metafunc.config.getoption("--scenario-seeds") > 1:
         metafunc.parametrize("cluster_seed", _seeds(metafunc.config), indirect=True)
 
@@ -273,7 +275,7 @@ def _fail_unless_expected(item: pytest.Item, crashes: list[tuple[str, BaseExcept
 
 
 def _has_reached(item: pytest.Item, error: BaseException) -> bool:
-    """Whether the function of the test has caught the error, and not the program that it tests."""
+    """Whether the error has reached the test function itself, rather than being caught by the program under test."""
     from traceback import walk_tb
 
     name = getattr(item, "originalname", None)

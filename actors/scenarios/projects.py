@@ -14,7 +14,8 @@ FIRST_NODE = "node_0"
 
 
 class LoadedProject(NamedTuple):
-    """A Compose document with the name of its `stack`, and what `raftyard up` would have remarked."""
+    """A Compose document, which includes the name of its `stack`, and the notes that `raftyard up` would have
+    printed."""
 
     document: dict[str, Any]
     notes: tuple[str, ...]

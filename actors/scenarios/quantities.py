@@ -41,8 +41,8 @@ Moment = Annotated[
 
 
 def epoch_ns_of(moment: str) -> int:
-    """The nanoseconds since 1970 of `2026-03-28T23:59Z`. Days beyond the end of a month are in the next one. Raises
-    ValueError."""
+    """Convert a time such as `2026-03-28T23:59Z` to nanoseconds since 1970. Days beyond the end of a month roll over
+    into the next month. Raises ValueError."""
     if re.fullmatch(_MOMENT, moment) is None:
         raise ValueError(f"{moment!r} is not a moment; write it as 2026-03-28T23:59Z")
     day = timedelta(days=int(moment[8:10]) - 1)

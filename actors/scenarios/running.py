@@ -69,7 +69,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     clock: str
     digest: str
     t_ns: int
-    """Its duration on its own clock."""
+    """The duration of the run, on the scenario's clock."""
     cpu_s: float
     events: tuple[Event, ...]
     failure: Failure | None
@@ -77,15 +77,15 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     """The messages between nodes, if they were requested."""
     not_watched: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
-    """What limits the meaning of a run that has passed."""
+    """Caveats that limit what a passed run proves."""
     clock_of_file: str = "virtual"
     """The clock that the scenario specifies, which `clock` may have overridden."""
     url: str | None = None
     """The URL of an existing cluster, if there is one."""
     not_mended: tuple[str, ...] = ()
-    """Faults that could not be undone there, because it did not respond."""
+    """Faults that could not be undone in the existing cluster, because it did not respond."""
     outages: tuple[str, ...] = ()
-    """Which of its hosts are still off the network, and for how long."""
+    """Which hosts of the existing cluster are still off the network, and for how long."""
     warnings: tuple[str, ...] = ()
     """The checks that have passed before a fault or a change could take effect, and changes that did not settle."""
     sometimes: dict[str, bool] = {}
@@ -121,8 +121,8 @@ def play(
 ) -> Outcome:
     """Run the scenario once. `seed` and `clock` override the file. If neither has a seed, it is random.
 
-    With a `door`, it runs on an existing cluster (see Stage). Raises WrongScenario for steps that are not possible
-    there, and Interrupted after Ctrl-C, once all faults have been undone.
+    If `door` is given, the scenario runs on the existing cluster that this function connects to (see Stage). Raises
+    WrongScenario for steps that are not possible there, and Interrupted after Ctrl-C, once all faults have been undone.
     """
     if door is not None:
         check_outside(scenario)
@@ -188,7 +188,8 @@ class _Run:
         )
 
     def _collect_sometimes(self, sim: Simulation) -> dict[str, bool]:
-        """Include the steps that a failed run has not reached, so that all seeds list the same ones."""
+        """Return whether each `sometimes` has held. This includes the steps that a failed run has not reached, so that
+        all seeds list the same steps."""
         names = [str(step) for step in self.scenario.steps if step.verb == "sometimes"]
         return {name: sim.sometimes_held.get(name, False) for name in names}
 

@@ -48,7 +48,7 @@ def json_schema() -> dict[str, Any]:
 
 
 def _add_rules(components: dict[str, Any]) -> None:
-    """Additional rules of the parser, as far as a schema can express them."""
+    """Add the parser's additional rules to the schema, as far as a schema can express them."""
     for name, fields in EFFECTS.items():
         components[name]["anyOf"] = [
             {"required": [field], "properties": {field: {"not": {"type": "null"}}}} for field in fields

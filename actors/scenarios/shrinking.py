@@ -31,8 +31,8 @@ def shrink(
     """The smallest scenario that was found to violate the same property with this seed, and how it fails.
 
     First kinds of random faults are omitted, then single ones, and then steps, in smaller and smaller groups.
-    `progress(runs, steps left)`. On the live clock, the scenario may not fail again. In this case, it is returned
-    unchanged, with a successful result.
+    `progress` is called with the number of runs so far and the number of steps left. On the live clock, the scenario
+    may not fail again. In this case, it is returned unchanged, with a successful result.
     """
     outcome = play(scenario, seed=seed)
     if outcome.failure is None:
@@ -79,7 +79,7 @@ class _Shrinker:
         return self._runs < self._most_runs
 
     def fails(self, candidate: Scenario) -> Outcome | None:
-        """How the candidate violates the same property, or None."""
+        """Run the candidate. Return its outcome if it violates the same property, and otherwise None."""
         if not candidate.steps and candidate.chaos is None:
             return None
         try:
@@ -95,7 +95,8 @@ class _Shrinker:
     def fewest(
         self, items: list[_Item], scenario_of: Callable[[list[_Item]], Scenario]
     ) -> tuple[list[_Item], Outcome | None]:
-        """The smallest part of the items with which the scenario still fails, and how. None if all are needed."""
+        """Return the smallest subset of the items with which the scenario still fails, and the outcome of that run. The
+        outcome is None if all items are needed."""
         outcome, many = None, max(1, len(items) // 2)
         while self.may_try and items:
             at, before = 0, len(items)
@@ -113,13 +114,15 @@ class _Shrinker:
 
 
 def _cause(failure: Failure) -> tuple[object, ...]:
-    """The promise, or the step that failed without its number, which changes when others are left out; and what there
-    was of what a condition is about, as an `expect` that nothing came before fails too."""
+    """Return a key that tells whether two runs failed for the same reason. It contains the violated property, or else
+    the failed step without its number, which changes when other steps are left out. It also contains the values that a
+    condition saw, because an `expect` fails just as well once the steps before it are gone."""
     return failure.action or failure.promise, *failure.seen, failure.is_vacuous
 
 
 def _with_steps(scenario: Scenario, left: list[Step]) -> Scenario:
-    """With new numbers, as in a file, because the random choices of a step depend on its number."""
+    """Return a copy of the scenario with only these steps. They are renumbered as they would be in a file, because the
+    random choices of a step depend on its number."""
     steps = tuple(msgspec.structs.replace(step, number=number) for number, step in enumerate(left, start=1))
     return msgspec.structs.replace(scenario, steps=steps)
 

@@ -53,7 +53,8 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
         super().end()
 
     def end_with_yard(self) -> None:
-        """End like `end`. Timed faults end with their Yard, so they only last if a condition still watches them."""
+        """End the simulation like `end`, when its Yard closes. Timed faults end together with the Yard, so this only
+        waits for them if a condition is still being watched."""
         if self._early_checks.has_lasting_checks or self.sometimes_held:
             self.finish_timed_faults()
         self._check_at_end()
@@ -85,14 +86,15 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
             self.wait(0.1)
 
     def _list_waiting(self) -> list[tuple[str, str]]:
-        """List the services with pending replicas, each after its cluster."""
+        """List the services with pending replicas, as (cluster, service) pairs."""
         views = {cluster: self.environment.view(cluster) for cluster in self.clusters()}
         return [
             (cluster, service.name) for cluster, view in views.items() for service in view.services if service.pending
         ]
 
     def _why_not_judged(self, why: str) -> str | None:
-        """Faults that others have caused in an existing cluster, which may be the reason why it does not converge."""
+        """Explain that convergence cannot be judged, if others have caused faults in an existing cluster that may be
+        what prevents it. Otherwise, return None."""
         if self.door is None:
             return None
         others = [f"{link} is cut" for link in self.cut_by_others()]

@@ -82,9 +82,10 @@ def _warn_caller(text: str) -> None:
 
 
 class Stage(Targets):
-    """A new cluster or, with a `door`, an existing one: the door is called with the system and the name of the
-    cluster in it. Times are texts with units ("5s") or seconds. `environment` creates one in place of the usual
-    one, from the function that says whether a property is violated. `one_clock` is passed to `Virtual`."""
+    """A new cluster for a scenario, or an existing one if `door` is given. `door` connects to that cluster, and is
+    called with the actor system and the cluster's name in it. Times are strings with units ("5s") or seconds.
+    `environment` is a factory that replaces the default Environment; it receives a function that says whether a
+    property is violated. `one_clock` is passed to `Virtual`."""
 
     def __init__(
         self,
@@ -318,7 +319,7 @@ class Stage(Targets):
         self.pass_until(self.now_ns + ns_of(time))
 
     def later(self, delay_ns: int, action: Callable[[], None]) -> None:
-        """Call a function at that time, for the cluster to which verbs currently apply."""
+        """Call `action` after `delay_ns`, in the cluster to which verbs currently apply."""
         self._count += 1
         heappush(self._agenda, (self.now_ns + delay_ns, self._count, self._here(action)))
 
@@ -385,7 +386,7 @@ class Stage(Targets):
             raise StepFailed(f"no cluster {self.cluster!r} now{nearest(self.cluster, there)}")
 
     def _here(self, action: Callable[[], _Result]) -> Callable[[], _Result]:
-        """Bind a function to the current cluster, whenever it is called."""
+        """Wrap a function so that it acts in the cluster that is current now, no matter when it is called."""
         cluster = self.cluster
 
         def done() -> _Result:
@@ -404,7 +405,7 @@ class Stage(Targets):
 
     @property
     def inside(self) -> Inside:
-        """The cluster from inside."""
+        """Access to the internals of the current cluster."""
         if self.cluster not in self._insides:
             self._insides[self.cluster] = Inside(self.system, self.cluster)
         return self._insides[self.cluster]

@@ -89,7 +89,7 @@ class View(Protocol):
     def links(self) -> Sequence[LinkView]: ...
     def node(self, name: str) -> NodeView: ...
     def service(self, name: str) -> ServiceView:
-        """A service that does not exist has no replicas."""
+        """Return the service with this name. A service that does not exist is shown with no replicas."""
 
     def happened(self, kind: str) -> int:
         """The number of events of this kind so far."""

@@ -23,7 +23,7 @@ Condition = Callable[[], str | None]
 
 
 NOTHING_CHECKED = "nothing was checked"
-"""Part of the reason for which a property fails that could not have been violated."""
+"""Appears in the failure reason of a property that could not have been violated."""
 
 
 class Broken(msgspec.Struct, frozen=True, kw_only=True):
@@ -106,7 +106,7 @@ class Watch:
         }
 
     def _those_with(self, method: str, checkers: list[Checker]) -> list[Any]:
-        """The bound methods of the checkers that override this one."""
+        """Return `method`, bound, for each of the checkers that override it."""
         return [
             getattr(checker, method)
             for checker in checkers
@@ -114,7 +114,7 @@ class Watch:
         ]
 
     def _follow_clusters(self, event: Event) -> None:
-        """A nested cluster has its own checkers, from its start to its end."""
+        """Create the checkers of a nested cluster when it starts, and remove them when it stops."""
         cluster = event.cluster
         gone: list[Checker] = []
         if cluster is None or not cluster.startswith(f"{self._inside.cluster}."):
@@ -235,7 +235,8 @@ class Watch:
         self._has_ended = True
 
     def _find_idle_checkers(self) -> None:
-        """A property counts as checked if it was in any cluster. Raises PromiseBroken."""
+        """Find the properties whose checkers had nothing to check. A property counts as checked if it was checked in
+        any cluster. Raises PromiseBroken."""
         for name in self._names:
             checkers = [checker for checker in (*self.checkers, *self._gone) if checker.name == name]
             obstacles = [why for checker in checkers if (why := checker.why_impossible())]
@@ -248,8 +249,8 @@ class Watch:
     # -- conditions
 
     def demand(self, name: str, condition: Condition, *, why_vacuous: Condition | None = None) -> int:
-        """Check a condition from now on, until `release` is called with this number. That asks `why_vacuous`
-        whether it could have failed at all."""
+        """Check a condition from now on, and return a number to pass to `release`. On release, `why_vacuous` is asked
+        whether the condition could have failed at all."""
         self._next += 1
         self._conditions[self._next] = (name, condition, why_vacuous)
         return self._next
@@ -261,9 +262,9 @@ class Watch:
             self.note(_NothingChecked(name, why))
 
     def note(self, error: AssertionError) -> None:
-        """A property was violated. Only the first violation counts. Must not be called with the lock: a thread that
-        emits an event holds the lock of the event log and waits for this one, so emitting an event here could cause a
-        deadlock."""
+        """Record that a property was violated. Only the first violation counts. The caller must not hold `_lock`: a
+        thread that emits an event holds the lock of the event log and waits for `_lock`, so emitting an event here
+        could deadlock."""
         promise, reason = (
             (error.promise, error.reason) if isinstance(error, PromiseBroken) else (type(error).__name__, str(error))
         )

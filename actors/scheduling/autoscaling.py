@@ -16,7 +16,7 @@ import msgspec
 from ..state.specs.service import Autoscale, ServiceSpec
 
 RESERVED = {"cpu": "cpu_milli", "memory": "memory_mib"}
-"""Metrics in percent of a replica's reservation, and the measured values for them."""
+"""The metrics that are expressed in percent of a replica's reservation, each with the name of the measured value."""
 
 
 class Verdict(msgspec.Struct, frozen=True, kw_only=True):
@@ -64,8 +64,9 @@ def _is_near(ratio: float, tolerance: float) -> bool:
 
 
 class Stabilizer:
-    """The latest recommendations. An increase is delayed until nothing lower was recommended for `up` seconds, and a
-    decrease until nothing higher was for `down`. A number that a user has set counts as recommended."""
+    """Smooths the number of replicas by remembering recent recommendations. An increase is delayed until nothing lower
+    has been recommended for `up` seconds, and a decrease until nothing higher has been recommended for `down` seconds.
+    A number that a user has set counts as a recommendation."""
 
     def __init__(self, now_ms: int, replicas: int) -> None:
         self._lowest, self._highest = _Window(int.__le__), _Window(int.__ge__)
@@ -88,8 +89,8 @@ class Stabilizer:
 
 
 class _Window:
-    """The best number of the last seconds. Only numbers that are better than all later ones are stored, so there are
-    never more than there are different numbers."""
+    """Tracks the best (lowest or highest) number in a sliding time window. Only numbers that are better than all later
+    ones are stored, so each distinct number is stored at most once."""
 
     def __init__(self, is_as_good: Callable[[int, int], bool]) -> None:
         self._is_as_good = is_as_good
@@ -101,7 +102,8 @@ class _Window:
         self._kept.append((now_ms, number))
 
     def best(self, after_ms: int) -> int:
-        """The best one after that time. The newest always counts."""
+        """Return the best number that was added after `after_ms`. The newest number always counts, however old it
+        is."""
         while len(self._kept) > 1 and self._kept[0][0] <= after_ms:
             self._kept.popleft()
         return self._kept[0][1]

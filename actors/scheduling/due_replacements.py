@@ -1,4 +1,4 @@
-"""Finds the services for which the log lacks the current result of `replacement.py`."""
+"""Finds the services whose current decision from `replacement.py` is not in the log yet."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def plan_replacements(state: ClusterState) -> RecordReplacements | None:
     table = state.service_table()
 
     def list_facts(number: int) -> Facts:
-        """List everything that `replacement.py` reads, and what the log has of its result."""
+        """Collect all inputs of `replacement.py` for a service, and the decision that the log has recorded."""
         service = table.all[number]
         of_stack = service.stack, service.like_compose, service.is_joined
         return service.version, service.has_volumes, of_stack, service.recorded_replacement
@@ -46,7 +46,8 @@ def has_undecided(state: ClusterState) -> bool:
 
 
 def foresee_replacement(state: ClusterState, service: Service) -> Replacement:
-    """Return what the log says or, in the moment after a change, what the leader is about to propose."""
+    """Return the replacement that the log has recorded or, just after a change, the one that the leader is about to
+    propose."""
     is_due = service.number in state.service_table().undecided.waiting and has_undecided(state)
     if is_due and not _keeps_older_policy(service):
         return decide_replacement(service)

@@ -1,11 +1,11 @@
 """Preemption: a service without room displaces others with a lower priority, if the cluster allows it.
 
 As in Nomad, the priority of displaced replicas must be lower by ten or more. Each replica goes to the node where the
-fewest others have to stop, then to the one where stopping the lowest priorities is sufficient, then to the one with
-the fewest replicas of its own service. No more are stopped than necessary. Displaced replicas wait until there is
-room again. A plan is a single log entry that stops these replicas and starts the others, so no other service can take
-the room in between. Nodes of nested clusters are never displaced: each remains until its cluster releases it, which
-may never happen. Neither is a service while one of its replicas with data is starting.
+fewest others have to stop, then to the one where stopping the lowest priorities is sufficient, then to the one with the
+fewest replicas of its own service. No more are stopped than necessary. Displaced replicas wait until there is room
+again. A plan is a single log entry that stops these replicas and starts the others, so no other service can take the
+room in between. Nodes of nested clusters are never displaced: each remains until its cluster releases it, which may
+never happen. Nor is a service displaced while one of its replicas with data is starting.
 
 A stop-first update that has no room for its new replicas displaces others as well, one for each old replica that it
 replaces.
@@ -37,8 +37,8 @@ from .unfinished_starts import has_unfinished_start
 MOST_AT_ONCE = 12
 """The number of replicas for which one plan makes room. The next plan continues."""
 MOST_NODES = 16
-"""The number of nodes that are examined task by task. If there are more, those where the fewest tasks are likely to
-stop."""
+"""The number of nodes that are examined task by task. If there are more candidates, the nodes where the fewest tasks
+are likely to stop are chosen."""
 
 
 class _Choice(msgspec.Struct, frozen=True):
@@ -120,7 +120,7 @@ class _Preemption:
         return step.in_turn.first(min(1, step.at_most))
 
     def _open_room(self) -> Room:
-        """The free resources without the replaced replica."""
+        """Return the free resources as they would be once the replaced replica has stopped."""
         room = self.state.room_for(self.record)
         for kind, counts in self._replaced.per_needs_and_node(room.open.size):
             room.take(self.state.needs(kind), -counts)
@@ -175,7 +175,8 @@ class _Preemption:
         return parts
 
     def _slots_for(self, wanted: Ints, victims: Sequence[int]) -> Room:
-        """The number of slots on each node, and the free resources there without the displaced tasks."""
+        """Return the room without the displaced tasks, with each node's free slots limited to what its `wanted`
+        replicas need."""
         room = self._open_room()
         for task in victims:
             taken = np.zeros(room.open.size, dtype=np.int64)
@@ -279,7 +280,8 @@ class _Preemption:
         return min(choices, key=lambda choice: choice.rank, default=None)
 
     def _enough(self, order: Sequence[tuple[int, int]], node: int) -> list[tuple[int, int]]:
-        """The first of these tasks that make enough room, without unnecessary ones."""
+        """Take tasks in this order until stopping them makes enough room, then drop any that turn out to be
+        unnecessary. Empty if there is still no room."""
         trial, chosen = self._room.copy(), []
         for task in order:
             if self._fits(trial, node) > 0:
@@ -316,7 +318,8 @@ class _Preemption:
         self._take(room, self._tasks[task].needs, self._tasks[task].node, -1)
 
     def _take(self, room: Room, needs: Needs, node: int, replicas: int = 1) -> None:
-        """The needs of a task include its devices. For a new replica, devices are handled separately."""
+        """Subtract `needs` from the room on a node. The needs of an existing task include its devices. For a new
+        replica, devices are handled separately."""
         taken = np.zeros(room.open.size, dtype=np.int64)
         taken[self._place[node]] = replicas
         room.take(needs, taken)

@@ -57,8 +57,8 @@ def chrome_trace(events: Sequence[Event], messages: Sequence[Sent] = (), *, clus
 
 
 def _not_nested(placed: Sequence[tuple[int, Span]]) -> set[int]:
-    """The numbers of spans that end after the one in their track in which they started. Slices of a track must be
-    nested, so these are displayed next to it."""
+    """Return the indices of the spans that start inside another span of their track, but end after it. The slices of a
+    track must be nested, so these spans are displayed next to the track."""
     found: set[int] = set()
     ends: dict[int, list[int]] = {}
     for number in sorted(range(len(placed)), key=lambda at: (placed[at][1].begin_ns, -placed[at][1].end_ns)):

@@ -67,8 +67,8 @@ def of_cluster(events: Iterable[Event], cluster: str) -> list[Event]:
 
 
 def lanes_of(events: Sequence[Event], cluster: str | None = None) -> Lanes:
-    """The lanes of one cluster and of those nested in it, from their events in order. Without a name, cluster 0, or
-    the first one in the log if it does not contain that."""
+    """Build the lanes of a cluster and its nested clusters from their events, which must be in order. `cluster`
+    defaults to cluster 0, or to the first cluster in the log if cluster 0 is not in it."""
     cluster = cluster or main_cluster(events)
     open_spans: dict[tuple[str, str], tuple[int, int | None]] = {}
     spans: list[Span] = []

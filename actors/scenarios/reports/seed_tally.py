@@ -27,8 +27,8 @@ class SeedTally:
         return [describe_count(name, held, done) for name, held in self._held.items()]
 
     def why_failed(self, passed: int) -> str | None:
-        """Name the conditions that have never held, once all seeds have `passed`. A single seed, or a selection of
-        them, proves nothing."""
+        """Name the conditions that have never held, once the runs of all seeds have passed. Return None if only a
+        single seed or a subset of the seeds has run, because that proves nothing."""
         if self._seeds == 1 or passed < self._seeds:
             return None
         unmet = [describe_count(name, 0, passed) for name, held in self._held.items() if not held]

@@ -36,7 +36,8 @@ def shiviz_log(events: Sequence[Event], messages: Sequence[Sent] = (), *, cluste
 
 
 def _moments(events: Sequence[Event], messages: Sequence[Sent]) -> Iterator[tuple[int, int, int, str, int, str]]:
-    """(time, the handled message, 1 if it sends a message after that, host, number of the message, description)."""
+    """Yield a sortable tuple for each event, send and receive: (time, number of the message being handled, 1 for a send
+    and otherwise 0, host, number of the message sent or received, description)."""
     for event in events:
         if event.node is not None:
             yield event.t_ns, _LATEST, 0, event.node, -1, event_line(event).strip()

@@ -1,4 +1,5 @@
-"""Makes a `Change` a step: its errors fail the scenario, and without `within`, the end of the run waits for it."""
+"""Runs a `Change` as a step of a scenario. Its errors fail the scenario. If the step has no `within`, the end of the
+run waits for the change."""
 
 from __future__ import annotations
 
@@ -15,7 +16,7 @@ from ..quantities import ns_of
 from ..stage import Stage, StepFailed, failing_step
 
 READ_S = 2.0
-"""How long a question about the progress may take."""
+"""The timeout of a request for the progress of a change."""
 _CAUSED_BY_LATER_STEPS = frozenset({"overtaken", "removed", "paused"})
 _EXAMINING_VERBS = ("rollback", "rollback_stack", "wait")
 
@@ -95,7 +96,8 @@ class StepChange(Change):
         return None
 
     def track(self, read_progress: Callable[[], str | None]) -> None:
-        """Leave the change open or, with `within`, note that its verb waits for it."""
+        """Without `within`, make the end of the run wait for the change. With `within`, record that the verb itself
+        waits for it."""
         if self.within_s is None:
             self.leave_open(read_progress)
         else:

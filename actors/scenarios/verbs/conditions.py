@@ -26,7 +26,7 @@ Test = Expression | Expectation | Callable[[Any], Any]
 Wanted = str | Test
 EVENTUALLY = "10s"
 MAX_REPORT_NS = 1_000_000_000
-"""How long `expect` gives nodes to report that replicas run which have just been placed."""
+"""How long `expect` waits for nodes to report that newly placed replicas are running."""
 _OF_NODES = ("term", "leader", "commit", "applied", "last", "load", "capacity")
 _OF_SERVICES = ("placed", "pending", "mode", "version", "update", "on", "usage")
 _EVALUATION_ERRORS = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError, NameError)
@@ -37,8 +37,8 @@ class _CannotEvaluate(Exception):
 
 
 def summary(view: View, fields: Collection[str] = ()) -> str:
-    """The state of the cluster in one line: the role of each node, the running replicas, and those other `fields` of
-    nodes and services that a condition reads."""
+    """Describe the cluster in one line: the role of each node, the running replicas, and any other `fields` of nodes
+    and services that a condition reads."""
     of_nodes = [field for field in _OF_NODES if field in fields] or ["term"]
     of_services = [field for field in _OF_SERVICES if field in fields]
     nodes = [f"{node.name} {node.role}{_show_fields(node, of_nodes if node.term else [])}" for node in view.nodes[:9]]
@@ -85,20 +85,20 @@ class _Check:
 
     @property
     def counts_replicas(self) -> bool:
-        """Whether it reads how many replicas there are."""
+        """Whether the condition reads how many replicas there are."""
         if isinstance(self.test, Expectation):
             return bool(self.test.replicas)
         return not {"running", "placed", "on", "load"}.isdisjoint(self.fields)
 
     @property
     def judges_effects(self) -> bool:
-        """Whether it reads what visitors and operators see."""
+        """Whether the condition reads what visitors and operators see."""
         names = self.test.uses if isinstance(self.test, Expression) else self.fields
         return not {"served", "status", "lost"}.isdisjoint(names)
 
     @property
     def is_about_services(self) -> bool:
-        """Whether waiting for it can mean waiting for a change."""
+        """Whether the condition is about services, so that waiting for it may amount to waiting for a change."""
         names = self.test.uses if isinstance(self.test, Expression) else self.fields
         return self.counts_replicas or self.judges_effects or not {"service", "services", "happened"}.isdisjoint(names)
 
@@ -117,8 +117,8 @@ class _Check:
 
 
 class ConditionVerbs(Stage):
-    """A condition is an expression as in a scenario file or, in Python, a function of the view. One about a node,
-    service, domain or volume that has never existed fails."""
+    """The verbs that check conditions. A condition is an expression as in a scenario file or, in Python, a function of
+    the view. A condition fails if it refers to a node, service, domain or volume that has never existed."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -126,7 +126,7 @@ class ConditionVerbs(Stage):
         self.sometimes_held: dict[str, bool] = {}
         """Whether each `sometimes` has held so far, by a name that is the same for all seeds."""
         self._views_before_fault: dict[str, ViewBeforeFault] = {}
-        """By cluster."""
+        """What conditions saw just before the latest series of faults, by cluster."""
 
     def expect(self, /, wanted: Wanted | None = None, **expected: Any) -> None:
         """The condition must be true now: `expect("leader is not None")`, `expect(replicas={"web": 10})`. Raises
@@ -164,8 +164,9 @@ class ConditionVerbs(Stage):
         self._judge("eventually", f"not true within {within_ns / 1e9:g} s: ", check, why, has_waited=has_waited)
 
     def _judge(self, verb: str, prefix: str, check: _Check, why: str | None, *, has_waited: bool) -> None:
-        """Fail now if there is a reason. A condition about something that does not exist yet only fails if it never
-        will, because it may mean just that."""
+        """Fail the step if `why` gives a reason. Otherwise, look for signs that the condition has passed by accident.
+        If it refers to something that does not exist yet, that may be intended, so it only fails if that thing never
+        appears."""
         unknown = self._find_unknown_subject(check)
         if why is not None:
             reasons = "; ".join(filter(None, (why, unknown)))
@@ -181,7 +182,7 @@ class ConditionVerbs(Stage):
         self._warn_if_empty(verb, check)
 
     def _warn_if_not_begun(self, verb: str, check: _Check) -> None:
-        """Point out a condition that has passed before the change in front of it had any effect."""
+        """Warn if a condition has passed before the preceding change could take effect."""
         if not (check.counts_replicas or check.judges_effects):
             return
         is_awaited = verb == "eventually"
@@ -191,7 +192,7 @@ class ConditionVerbs(Stage):
             self.warn(f"{verb}: {check} passed {when}; first wait for the change, with `within` or a condition")
 
     def _warn_if_empty(self, verb: str, check: _Check) -> None:
-        """Point out a loop over nothing, of which everything is true."""
+        """Warn if the condition loops over an empty collection, which makes it trivially true."""
         if not isinstance(check.test, Expression):
             return
         had_services = self.environment.recorder.subjects.get((self.cluster, "service"))
@@ -200,7 +201,8 @@ class ConditionVerbs(Stage):
                 self.warn(f"{verb}: {check} passed, but the cluster has had no {name}, so {NOTHING_CHECKED}")
 
     def never(self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any) -> Fault:
-        """From now on, the condition must not become true, for some time or until the result is undone."""
+        """From now on, the condition must not become true. The check lasts for `for_`, or until the returned object is
+        undone."""
         check = self._prepare(wanted, expected)
         unclear: str | None = None
         was_evaluated = False
@@ -228,7 +230,7 @@ class ConditionVerbs(Stage):
         return held
 
     def always(self, /, wanted: Wanted | None = None, **expected: Any) -> Fault:
-        """From now on, the condition must be true until the result is undone."""
+        """From now on, the condition must stay true. The check lasts until the returned object is undone."""
         check = self._prepare(wanted, expected)
 
         def why_vacuous() -> str | None:
@@ -241,8 +243,9 @@ class ConditionVerbs(Stage):
     def sometimes(
         self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any
     ) -> Sometimes:
-        """From now on, note whether the condition becomes true, for some time or until the result is undone. One run
-        does not fail if it never does, but pytest with `--scenario-seeds` fails if that happens with every seed."""
+        """From now on, record whether the condition becomes true. This lasts for `for_`, or until the returned object
+        is undone. A single run does not fail if the condition never holds, but pytest with `--scenario-seeds` fails if
+        it holds with none of the seeds."""
         check = self._prepare(wanted, expected)
         # The line tells equal conditions apart, even if some seeds skip one of them.
         frame, _ = find_caller()
@@ -251,7 +254,7 @@ class ConditionVerbs(Stage):
         return self._watch_sometimes(f"{place} (sometimes: {check}{where})", check, for_, _sometimes_collectors)
 
     def _play_sometimes(self, name: str, wanted: Test, for_: str | None) -> None:
-        """Carry out a step of a file, whose result is in the `Outcome`."""
+        """Carry out a `sometimes` step of a scenario file. Its result is reported in the `Outcome`."""
         self._watch_sometimes(name, self._prepare(wanted, {}), for_, [])
 
     def _watch_sometimes(
@@ -297,7 +300,8 @@ class ConditionVerbs(Stage):
         return Fault(release)
 
     def _demand(self, name: str, why: Callable[[], str | None], why_vacuous: Callable[[], str | None]) -> Fault:
-        """The name includes the text, because each condition is a separate property."""
+        """Watch a condition until the returned Fault is undone. `name` includes the condition's text, because each
+        condition is a separate property."""
         number = self.watch.demand(name, self._here(why), why_vacuous=self._here(why_vacuous))
         return Fault(lambda: self.watch.release(number))
 
@@ -306,7 +310,8 @@ class ConditionVerbs(Stage):
         self.emit("scenario-log", text=text)
 
     def status(self) -> Status:
-        """Return what `raftyard status` says now. From then on, functions that are conditions can read it, too."""
+        """Return what `raftyard status` says now. After this call, conditions that are written as functions can read
+        the status, too."""
         self.need_cluster()
         reader = self._status_readers.setdefault(self.cluster, StatusReader(self))
         reader.read_now()
@@ -342,8 +347,8 @@ class ConditionVerbs(Stage):
             return str(error)
 
     def prepare_fault(self) -> None:
-        """Copy what conditions see now. Asking for the status would change the run, so unless it is being read, it
-        counts as good."""
+        """Save a copy of what conditions see before the fault. Requesting the status would change the run, so it is
+        assumed to be ok unless a condition already reads it."""
         if not self._early_checks.begins_series():
             return
         self._views_before_fault = {}
@@ -411,7 +416,8 @@ def _condition(wanted: Wanted | None, expected: dict[str, Any]) -> Test:
 
 
 def _may_see_time(condition: Test) -> bool:
-    """The values that a function reads are unknown."""
+    """Whether the condition may change through the passing of time alone. This is assumed of any function, because the
+    values that it reads are unknown."""
     if isinstance(condition, Expression):
         return not {"now", "status", "served", "lost"}.isdisjoint(condition.uses)
     return not isinstance(condition, Expectation)
@@ -444,8 +450,8 @@ def _unmet(expected: Expectation, view: View, summarize: Callable[[View], str]) 
 
 
 def _seen(condition: Test, view: View) -> tuple[str, ...]:
-    """The services that the condition is about, as far as there are any, and `a leader` once one was elected: without
-    them it would fail for another reason."""
+    """Return the existing services that the condition refers to, and `a leader` if one has been elected. Without these,
+    the same condition would fail for a different reason."""
     text = _shown(condition)
     is_about_all = re.search(r"\bservices\b", text) is not None
     names = [

@@ -23,11 +23,12 @@ MAX_LEASE_S = 10.0
 RENEW_NS = 3 * NS_PER_S
 MAX_RENEWAL_S = 2.0
 _MARGIN_S = 1.0
-"""The runner gets this long to end a fault itself."""
+"""Extra time on the lease, in which the runner can end a fault itself before the server does."""
 
 
 class DrillVerbs(HostVerbs):
-    """A door to such a cluster has its `url`, and the nodes of its `hosts` by hostname."""
+    """The verbs that differ on the cluster of another program. The `door` that connects to such a cluster has two
+    attributes: its `url`, and `hosts`, which maps hostnames to nodes."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -43,7 +44,8 @@ class DrillVerbs(HostVerbs):
     # -- leases
 
     def ask(self, message: Any, what: str, within: str | float = ANSWER_S) -> Any:
-        """See Stage.ask. The server knows how to undo a fault before it begins."""
+        """See Stage.ask. Renews the lease first, so that the server knows how to undo a fault before the fault
+        begins."""
         self._renew_lease()
         return super().ask(message, what, within)
 
@@ -53,7 +55,8 @@ class DrillVerbs(HostVerbs):
         return is_complete
 
     def _renew_lease(self) -> None:
-        """Blocks, so that no other request overtakes it."""
+        """Renew the lease on this scenario's faults, if it is due or they have changed. The call blocks, so that no
+        other request overtakes it."""
         if not self._has_leases:
             return
         links, nodes = self._list_links_before(), dict(self._was_for)
@@ -99,7 +102,8 @@ class DrillVerbs(HostVerbs):
         return super().isolate(target, for_=for_)
 
     def _take_out(self, verb: str, target: Target, for_: str | float | None) -> Fault:
-        """Nobody can reach such a host, so the outage cannot be ended early."""
+        """Take real hosts off the network for `for_`. Nobody can reach them meanwhile, so the outage cannot be ended
+        early."""
         if for_ is None:
             raise StepFailed(f"{verb}: a real host can only be taken out for a limited time; add `for`")
         nodes, for_ns = self.nodes_of(target), ns_of(for_)

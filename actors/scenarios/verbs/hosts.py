@@ -33,12 +33,13 @@ _JOIN_AGAIN_NS = 50_000_000
 
 
 class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
-    """A host can be named wherever its node can."""
+    """The verbs for separate hosts. Wherever a verb accepts the name of a node, it also accepts the name of its
+    host."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._disk_faults: dict[int, tuple[list[SimulatedDisk], DiskFault]] = {}
-        """By the number of the fault. The latest one of a disk applies."""
+        """The active disk faults, by fault number. If a disk has several, the latest applies."""
         self._breakages: list[Fault] = []
         """The faults of `break` that no other verb keeps track of."""
 
@@ -60,7 +61,8 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
     def break_part(
         self, of: Target, part: str, fault: str = "gone", *, to: Target | None = None, for_: str | float | None = None
     ) -> Fault:
-        """Break one part of hosts, which stay up. A `path` leads `to` other hosts. Raises ValueError."""
+        """Break one part of some hosts, which stay up. For the part `path`, `to` names the hosts at the other end.
+        Raises ValueError."""
         hosts = self._need_hosts("break")
         if mistake := find_breakage_mistake(part, fault, has_other_end=to is not None):
             raise ValueError(f"break: {mistake}")
@@ -102,7 +104,7 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
         return self._note_breakage(self.fault("break", nodes, undo, for_, apply_faults))
 
     def _break_networks(self, nodes: list[str], part: str, for_: str | float | None) -> Fault:
-        """Raftyard can only report these parts."""
+        """Break the resolver or the firewall of hosts. Raftyard can report such faults, but cannot repair them."""
         connectors = [self._host_of(node).connector for node in nodes]
 
         def count_fault(change: int) -> None:
@@ -115,7 +117,7 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
     def _break_programs(
         self, nodes: list[str], programs: Sequence[SimulatedDaemon], fault: str, for_: str | float | None
     ) -> Fault:
-        """The server replaces these programs by itself, usually before the fault ends."""
+        """Freeze or kill programs of hosts. The server replaces them automatically, usually before the fault ends."""
         for program in programs:
             if fault == "frozen":
                 program.freeze(lambda: self.now)
@@ -177,7 +179,7 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
                 self.ask(UpdateNodeRequest(node=node, body=body), f"host {host.name}")
 
     def _is_formed(self, count: int) -> bool:
-        """Check whether all nodes can run containers, and as many of them vote as ever will."""
+        """Check whether all nodes can run containers, and the cluster has its final number of voters."""
         leader = self.inside.member(self.inside.leader or "")
         if leader is None or leader.state.node_table().is_real.sum() < count:
             return False

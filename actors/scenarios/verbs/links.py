@@ -122,7 +122,7 @@ class LinkVerbs(Stage):
         return self.fault(verb, [links] if isinstance(links, str) else list(links), undo, for_, begin)
 
     def _note_policies(self, pairs: list[Pair]) -> None:
-        """The original behaviour of links in an existing cluster, before their first fault."""
+        """Record the original policies of links in an existing cluster, before their first fault."""
         if self.door is None:
             return
         for pair in pairs:
@@ -131,7 +131,7 @@ class LinkVerbs(Stage):
                 self._was_like[pair] = shown.status.policy
 
     def _end_layers(self, pairs: list[Pair]) -> None:
-        """A fault of these links has ended."""
+        """Update the policies of these links after one of their faults has ended."""
         self._set_policies(pairs)
         for pair in pairs:
             if not self._layers.get(pair):
@@ -172,7 +172,7 @@ class LinkVerbs(Stage):
         return self.fault(verb, [f"{a}->{b}" for a, b in pairs] if of is None else of, undo, for_, begin)
 
     def _note_cuts(self, pairs: list[Pair]) -> None:
-        """Which links of an existing cluster were already cut, before their first fault."""
+        """Record which links of an existing cluster were already cut before their first fault."""
         if self.door is None or all(pair in self._was_cut for pair in pairs):
             return
         cut = {(link.source, link.target) for link in self.seen().links if link.cut}

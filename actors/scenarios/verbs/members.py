@@ -59,7 +59,8 @@ class MemberVerbs(Stage):
     # -- crashing
 
     def crash(self, target: Target, *, for_: str | float | None = None) -> Fault:
-        """End a node and its replicas abruptly, until `restart` or for some time. Then it reads what it has stored."""
+        """End a node and its replicas abruptly, until `restart` or for some time. The node then recovers from its
+        stored data."""
         return self._take_down("crash", self.nodes_of(target), self._kill, for_)
 
     def _take_down(self, verb: str, nodes: list[str], end: Callable[[str], None], for_: str | float | None) -> Fault:
@@ -96,7 +97,7 @@ class MemberVerbs(Stage):
         self.system.send(cluster_actor(self.cluster), StartNode(node=node))
 
     def pause(self, target: Target, *, for_: str | float | None = None) -> Fault:
-        """Nodes handle nothing, and messages wait, as if their process were stopped."""
+        """Pause nodes as if their process were stopped: they handle nothing, and their messages wait."""
         nodes, number = self.nodes_of(target), self.new_number()
         self.prepare_fault()
         for node in nodes:
@@ -172,10 +173,10 @@ class MemberVerbs(Stage):
         for_: str | float | None = None,
         within: str | float | None = None,
     ) -> Fault:
-        """Move the replicas of these nodes elsewhere, and assign no new ones until this is undone: all at once, or at
-        most `max_parallel` replicas of a service at a time, with the rest following after the deadline. With
-        `within`, wait until they run elsewhere and visitors have left, or raise StepFailed. Services with a volume
-        stay, unless `move_volumes` moves it, too."""
+        """Move the replicas of these nodes elsewhere, and assign no new ones until the drain is undone. The replicas
+        move all at once, or at most `max_parallel` of a service at a time. After the `deadline`, all remaining ones
+        move. With `within`, wait until they run elsewhere and visitors have left, or raise StepFailed. Services with a
+        volume stay, unless `move_volumes` is set, which moves the volume too."""
         nodes, number = self.nodes_of(target), self.new_number()
         body = make_drain_body(max_parallel, None if deadline is None else ns_of(deadline) / 1e9, move_volumes)
         change = StepChange(self, "drain", within)
@@ -260,7 +261,7 @@ class MemberVerbs(Stage):
         return self.now_ns, promise
 
     def look_after(self) -> bool:
-        """See Stage.look_after. Repeats requests to reactivate nodes that could not be decided."""
+        """See Stage.look_after. Repeats the requests to reactivate nodes that have failed or got no answer."""
         for cluster in [cluster for cluster, affected in self._by_cluster.items() if affected.returning]:
             with self.acting_in(cluster):
                 for node, (asked_ns, promise) in tuple(self._affected.returning.items()):
@@ -280,8 +281,8 @@ class MemberVerbs(Stage):
         return super().not_mended() + [f"drain {node}" for node in self._affected.returning]
 
     def out_of_service(self) -> dict[str, str]:
-        """Nodes of an existing cluster that accept no new replicas, but not because of this scenario, and whether
-        they are paused or draining, as far as this is known."""
+        """Return the nodes of an existing cluster that accept no new replicas for a reason other than this scenario,
+        each with its availability (paused or draining). Empty if that cannot be determined."""
         try:
             known = {node: str(self._availability(node)["availability"]) for node in self.names()}
         except StepFailed:
@@ -376,7 +377,7 @@ class MemberVerbs(Stage):
         return storage if isinstance(storage, SimulatedStorage) else None
 
     def _is_paused(self, node: str) -> bool:
-        """In this case, its disk receives no messages either."""
+        """Whether the node is paused, in which case its disk receives no messages either."""
         return bool(self._affected.paused.get(node)) and self.system.is_alive(disk_actor(self.cluster, node))
 
     def _lose_power(self, node: str) -> None:
@@ -393,7 +394,8 @@ class MemberVerbs(Stage):
             storage.decay(self.random)
 
     def _tell_disk(self, node: str, message: Any) -> None:
-        """Takes effect before this returns. A node that is down has no disk to notify."""
+        """Send a message to a node's disk, and wait until it has taken effect. Does nothing if the node is down,
+        because it then has no disk to notify."""
         try:
             self.system.ask(disk_actor(self.cluster, node), message)
         except ActorError:

@@ -78,7 +78,7 @@ class _ServiceChange(StepChange):
         end_ns = stage.now_ns + ns_of(self.left_s)
 
         def is_visible() -> bool:
-            """Check that the next step sees the change, and that the current runs of cron services have ended."""
+            """Check that the next step will see the change, and that the current runs of cron services have ended."""
             views = [(stage.view.service(service["name"]), service["version"]) for service in services]
             has_run = self.verb not in _OF_STACKS and any(_is_cron_run(view) for view, _ in views)
             return not has_run and all(view.version >= version for view, version in views)
@@ -88,7 +88,8 @@ class _ServiceChange(StepChange):
             raise late_step(self.timeout_error(""))
 
     def timeout_error(self, progress: str) -> TimedOut:
-        """The state of the whole cluster says more than the progress."""
+        """Return the error for a timeout. It shows the state of the whole cluster, which is more informative than
+        `progress`."""
         return TimedOut(f"{super().timeout_error('')}; {summary(self._stage.view)}")
 
 
@@ -326,9 +327,9 @@ class ServiceVerbs(Stage):
     # -- reads and writes
 
     def write(self, values: dict[str, int], *, within: str | float | None = None) -> bool:
-        """Set numbers of replicas, and record the answer. Returns whether it was confirmed. Without `within`, an
-        unknown outcome is not a failure: it may still happen, and the history contains this. Raises StepFailed if it
-        is rejected."""
+        """Set numbers of replicas, record the answer in the history, and return whether the write was confirmed.
+        Without `within`, an unknown outcome is not a failure: the write may still take effect, and the history allows
+        for that. Raises StepFailed if the write is rejected."""
         _need("write", values)
         self._warn_of_namesakes("write", values)
         limit_s = WRITE_S if within is None else ns_of(within) / 1e9
@@ -345,8 +346,9 @@ class ServiceVerbs(Stage):
     def begin_write(
         self, values: dict[str, int], client: str, limit_s: float, refused: Callable[[str], object] = lambda _: None
     ) -> Callable[[], bool]:
-        """Write without waiting. Call the result to find out whether it was confirmed. It is recorded in the history
-        in any case. `refused` is called with the reason if it will certainly not happen."""
+        """Start a write without waiting, and return a function that says whether it has been confirmed. The write is
+        recorded in the history in any case. `refused` is called with the reason if the write will certainly not take
+        effect."""
         body = {"containers": [{"name": key, "replicas": value} for key, value in values.items()]}
         # The current cluster, even if verbs apply to another one when the answer arrives.
         history = self.history
@@ -482,7 +484,8 @@ def _listed(services: str | list[str]) -> list[str]:
 
 
 def _warn_of_second_writers(stage: Stage, verb: str, answer: Mapping[str, Any]) -> None:
-    """Warn of this danger only. The others are what a scenario is written to try."""
+    """Warn if the answer reports a second writer. Other dangers cause no warning, because trying them is the purpose of
+    a scenario."""
     for danger in answer.get("dangers", ()):
         if danger["kind"] == "second-writer":
             stage.warn(f"{verb}: {danger['sentence']}")

@@ -13,7 +13,7 @@ from ..stage import Stage
 from ..views import NodeView, ServiceView
 
 _UNKNOWN = "?"
-"""No node or service can have this name."""
+"""A name that no node or service can have."""
 
 
 class ViewBeforeFault:
@@ -59,7 +59,8 @@ class ViewBeforeFault:
         return (source, target) in self._cuts
 
     def served(self, name: str, by: str | None = None) -> bool:
-        """Answer for all hosts, even if `by` names one, because asking each of them before every fault is slow."""
+        """Whether `name` was served. The answer is for all hosts, even if `by` names one, because asking each host
+        before every fault would be slow."""
         return self._served.get(name, False)
 
     def lost(self, name: str | None = None) -> float:

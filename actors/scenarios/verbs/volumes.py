@@ -30,8 +30,8 @@ class VolumeVerbs(Stage):
         self._run_job("restore", RestoreVolume(volume=volume, node=node, accept_loss=accept_loss), within)
 
     def use_volume(self, volume: str, node: str, *, accept_loss: bool = False) -> None:
-        """Continue with the data that a node has of a volume. If that is not the newest, or the node has none, this
-        raises StepFailed, unless you `accept_loss`."""
+        """Continue with a node's copy of a volume. If that copy is not the newest, or the node has none, this raises
+        StepFailed unless `accept_loss` is set."""
         node, what = self.node_of(node, "use_volume: the data is on"), f"use_volume {volume}"
         if not accept_loss and (dangers := self.ask(DescribeVolumeChoice(volume=volume, node=node), what)["dangers"]):
             refusal = Conflict(" ".join([danger["sentence"] for danger in dangers]))

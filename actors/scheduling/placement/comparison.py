@@ -13,13 +13,13 @@ from .measured_usage import Measured
 from .service_placer import Scores, ServicePlacer, is_plain
 
 COMPARED, COMPARED_AMONG = 50, 1_000
-"""The number of nodes that are listed with their scores, and the maximum size of the cluster for this, because
-scoring more nodes takes too long."""
+"""How many nodes are listed with their scores, and the largest cluster for which this is done. Scoring more nodes would
+take too long."""
 
 
 class Compared(msgspec.Struct, frozen=True, kw_only=True):
-    """The order of nodes for the next replica: by the weights of affinities, then by the score of the profile, which
-    `spread` does not have. Higher is better."""
+    """A node's rank for the next replica. Nodes are ordered by the weights of affinities, then by the score of the
+    profile; the profile `spread` has no score. Higher is better."""
 
     node: str
     affinity: int

@@ -84,7 +84,7 @@ class Fleet:
         return len(self.capacity)
 
     def check(self, wanted: Reservation) -> None:
-        """Raises InvalidRequest if no fleet with these columns could place it."""
+        """Raise InvalidRequest if no fleet with these columns could place the reservation."""
         if len(wanted.amounts) != len(self.columns):
             raise InvalidRequest(
                 f"the reservation has {len(wanted.amounts)} amounts, the nodes have {len(self.columns)} columns",
@@ -123,8 +123,8 @@ class Fleet:
         return fits
 
     def tightest(self, wanted: Reservation, node: int) -> tuple[int, ...]:
-        """The devices of the node that the replica fills up most, the first of equal ones. There must be enough of
-        them."""
+        """Choose the GPUs of the node that the replica would fill most tightly. Ties go to the lowest device number.
+        The node must have enough devices with room."""
         free = self.gpu_free[node].tolist()
         fitting = [device for device in range(len(free)) if free[device] >= wanted.gpu_milli]
         chosen = sorted(fitting, key=lambda device: (free[device], device))[: wanted.gpus]
@@ -154,7 +154,8 @@ class Fleet:
         self._changed(node)
 
     def become(self, free: Ints, gpu_free: Ints) -> None:
-        """Set the free resources as counted elsewhere. Only nodes with a difference change."""
+        """Overwrite the free resources with values that were counted elsewhere. Only nodes whose values differ are
+        marked as changed."""
         differs = (self.free != free).any(axis=1) | (self.gpu_free != gpu_free).any(axis=1)
         if not differs.any():
             return
@@ -167,7 +168,7 @@ class Fleet:
         self.changed_at[differs] = self.now
 
     def changed_since(self, then: int) -> Ints:
-        """The nodes that changed after `now` was `then`, in order."""
+        """Return the nodes, in order, that have changed since the counter `now` had the value `then`."""
         if self.now - then == 1:
             return np.array([self.changed_last])
         return (self.changed_at > then).nonzero()[0]

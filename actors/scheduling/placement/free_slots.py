@@ -1,7 +1,7 @@
 """Distributes replicas over free slots, and removes them from the fullest nodes, with closed formulas.
 
-The results are the same as for one replica at a time. The level at which the last one is placed is found by binary
-search, so a hundred thousand replicas on five thousand nodes take a millisecond.
+The results are the same as when placing one replica at a time. The level of free slots at which the last replica is
+placed is found by binary search, so a hundred thousand replicas on five thousand nodes take a millisecond.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ Leaf = Callable[[int, Ints], Ints]
 def spread(free: Ints, count: int, slots_per_replica: int = 1, most: Ints | None = None) -> Ints:
     """int64[nodes]: how many of `count` replicas each node gets. The sum is lower if some do not fit.
 
-    free: int64[nodes], slots. Each replica goes to the node that currently has the most free slots, the first of
-    equal ones. most: int64[nodes], the maximum for each node, or None for as many as there are slots.
+    free: int64[nodes], slots. Each replica goes to the node that currently has the most free slots, and ties go to the
+    first node. most: int64[nodes], the maximum for each node, or None for as many as there are slots.
     """
     size = slots_per_replica
     limit = np.maximum(free, 0) // size
@@ -45,8 +45,8 @@ def spread(free: Ints, count: int, slots_per_replica: int = 1, most: Ints | None
 def take_away(free: Ints, held: Ints, count: int, slots_per_replica: int = 1) -> Ints:
     """int64[nodes]: how many of `count` replicas leave each node, the exact reverse of `spread`.
 
-    free: int64[nodes], slots; held: int64[nodes], the service's replicas. Each replica leaves the node with the
-    fewest free slots that still has one, the last of equal ones.
+    free: int64[nodes], slots; held: int64[nodes], the service's replicas. Each replica leaves the node with the fewest
+    free slots that still has a replica, and ties go to the last node.
     """
     size = slots_per_replica
     count = min(count, int(held.sum()))
@@ -144,7 +144,8 @@ def _sums(groups: Ints, numbers: Ints) -> Ints:
 
 
 def _fill(held: Ints, most: Ints, count: int) -> Ints:
-    """The number for each group if each replica goes to the group with the fewest, the first of equal ones."""
+    """Return how many replicas each group gets, if each replica goes to the group with the fewest. Ties go to the first
+    group."""
     count = min(count, int(most.sum()))
     if count <= 0:
         return np.zeros(held.size, dtype=np.int64)
@@ -156,7 +157,8 @@ def _fill(held: Ints, most: Ints, count: int) -> Ints:
 
 
 def _drain(held: Ints, count: int) -> Ints:
-    """The number from each group if each replica leaves the group with the most, the last of equal ones."""
+    """Return how many replicas leave each group, if each replica leaves the group with the most. Ties go to the last
+    group."""
     count = min(count, int(held.sum()))
     if count <= 0:
         return np.zeros(held.size, dtype=np.int64)

@@ -26,12 +26,12 @@ KINDS = 64
 MEMORY = 16_384
 """The number of arrivals after which older ones count half."""
 LOOK = 64
-"""The number of arrivals between two checks for changes, after at least as many arrivals."""
+"""The number of arrivals between two checks for drift. Checks are more frequent until this many have arrived."""
 
 
 class Mix(msgspec.Struct, frozen=True, kw_only=True):
-    """Kinds of replicas with GPUs. Asks are their distinct (gpus, gpu_milli), beginning with the asks for one
-    device."""
+    """The common kinds of replicas with GPUs. An ask is a distinct (gpus, gpu_milli) pair among these kinds. The asks
+    for a single device come first."""
 
     amounts: Ints  # int64[columns, kinds]
     model_will_do: Mask | None  # bool[models, kinds]; None if no kind restricts the model
@@ -56,7 +56,7 @@ class Demand:
         self.mix = _mix(fleet, {})
 
     def arrived(self, wanted: Reservation) -> None:
-        """A replica of this kind was requested, whether or not it was placed."""
+        """Count a request for a replica of this kind, whether or not it was placed."""
         if not wanted.gpus:
             return
         self._counts[wanted] = self._counts.get(wanted, 0) + 1

@@ -18,7 +18,7 @@ from ...state.values.number_runs import Ints
 from .gpu_demand import Floats
 
 METRICS = ("cpu_milli", "memory_mib")
-"""Compared if no node declares a capacity for any measured resource."""
+"""The metrics by which nodes are compared if no node declares a capacity for any measured resource."""
 
 
 class Measured:
@@ -29,7 +29,8 @@ class Measured:
         self._reported: dict[str, Mapping[str, float]] = {}
         self._of_one: dict[str, Mapping[str, float]] = {}
         self._mean: dict[str, float] | None = None
-        """The total of all, if it was requested."""
+        """The average usage of a replica over all measured services, by metric. None until `_average` has computed
+        it."""
         # By node, and the round in which replicas were placed.
         self._since: dict[str, dict[int, dict[str, float]]] = {}
 
@@ -60,25 +61,26 @@ class Measured:
         self._mean = None
 
     def node_uses(self, node: str, totals: Mapping[str, float]) -> None:
-        """The answer of a node in this round, by metric. It includes everything that was placed before the round."""
+        """Record a node's total usage in this round, by metric. It includes all replicas that were placed before the
+        round."""
         self._reported[node] = totals
         since = self._since.get(node)
         if since is not None:
             self._since[node] = {placed: used for placed, used in since.items() if placed >= self._round}
 
     def forget(self, node: str) -> None:
-        """The node runs nothing that is measured."""
+        """Forget the usage of a node that no longer runs anything that is measured."""
         self._reported.pop(node, None)
         self._since.pop(node, None)
 
     def one_uses(self, service: str, means: Mapping[str, float]) -> None:
-        """The measured usage of one replica of a service, by metric."""
+        """Record the measured usage of one replica of a service, by metric."""
         self._of_one[service] = means
         self._mean = None
 
     def placed(self, state: ClusterState, nodes: Mapping[int, int], service: str, needs: Needs) -> None:
-        """Count replicas of a service that start on these nodes, given by number. Without measurements they are
-        ignored, because nothing would ever remove them."""
+        """Count replicas of a service that start on these nodes, given by number. As long as there are no measurements,
+        they are ignored, because no later round would clear them."""
         for metric, units in self.expected(service, needs).items():
             for node, count in nodes.items():
                 rounds = self._since.setdefault(state.node_table().records[node].name, {})

@@ -48,7 +48,8 @@ class Mixed:
         self._demand.know(counts)
 
     def scores(self, wanted: Reservation, nodes: Ints) -> tuple[Ints, Ints | None]:
-        """(int64[nodes], the device of each for a share of one) for nodes that have room."""
+        """Score nodes that have room. Returns int64[nodes] and, if the replica needs a share of a single GPU, the best
+        device of each node."""
         self._sync()
         scores = STEP_MILLI * np.floor(STEPS * self._direction.cosine(wanted, nodes))
         gains, devices = self._gains(wanted, nodes)
@@ -92,7 +93,8 @@ class Mixed:
         return found
 
     def _sum(self, weights: Floats, usable: Floats, will_do: Ints) -> Floats:
-        """float64[rows]: the weighted usable milli. Nothing for an ask with more devices than are suitable."""
+        """float64[rows]: the weighted sum of usable GPU milli. An ask counts as 0 if it needs more devices than are
+        suitable."""
         mix = self._demand.mix
         if len(mix.gpus):
             usable[:, mix.singles :] *= will_do >= mix.gpus

@@ -25,8 +25,8 @@ def spreads_over_hosts(table: NodeTable, spec: ServiceSpec) -> bool:
 
 
 def hosts_by_load(table: NodeTable, free: Ints) -> Ints:
-    """int64[nodes]: a number for the host of each node, the lowest for that with the most free slots on a node. An
-    engine that is controlled from afar counts as a host."""
+    """int64[nodes]: the rank of each node's host. The host of the node with the most free slots has the lowest rank. A
+    remotely controlled engine counts as a host."""
     hosts, names = table.attribute(ENGINE)
     most = np.zeros(len(names), dtype=np.int64)
     np.maximum.at(most, hosts, free)
@@ -35,8 +35,8 @@ def hosts_by_load(table: NodeTable, free: Ints) -> Ints:
 
 
 def may_move(state: ClusterState, record: ServiceRecord) -> bool:
-    """Whether replicas of the service may be moved although nobody has asked for it: all of them run, its spec says
-    nothing about where they are best, and none has data or an identity that its successor would lack."""
+    """Whether the service's replicas may be moved automatically. This requires that all of them run, that the spec
+    states no placement preferences, and that no replica has data or an identity that its successor would lack."""
     spec, table = record.located, state.node_table()
     if record.replicas < 2 or not spreads_over_hosts(table, spec) or not may_overlap(spec):
         return False
@@ -50,8 +50,8 @@ def may_move(state: ClusterState, record: ServiceRecord) -> bool:
 
 
 def better_node(state: ClusterState, record: ServiceRecord, among: Mask, *, evens_out: bool) -> int | None:
-    """Select a node to which a replica should move from a host that has at least two more replicas. Unless `evens_out`,
-    the new host must have none so far."""
+    """Select a node to move a replica to, on a host that has at least two replicas fewer than the fullest host. Unless
+    `evens_out` is set, the new host must have no replica yet."""
     table, spec, room = state.node_table(), record.located, state.room_for(record)
     held = state.held_by_node(record.name)
     hosts = table.attribute(ENGINE)[0]

@@ -1,4 +1,4 @@
-"""Scores nodes by profile, in integers. Higher is better, and the first of equal nodes is selected."""
+"""Scores nodes by profile, in integers. Higher is better, and ties go to the first node."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Profile(Protocol):
         ...
 
     def arrived(self, wanted: Reservation) -> None:
-        """A replica was requested. Not called for repeated attempts."""
+        """Count a request for a replica. Not called for repeated attempts."""
         ...
 
     def know(self, counts: Mapping[Reservation, int]) -> None:

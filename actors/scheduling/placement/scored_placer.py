@@ -26,8 +26,8 @@ PROFILES: dict[str, Callable[[Fleet], Profile]] = {
 
 NO_ROOM = np.iinfo(np.int64).min
 KINDS_KEPT = 1_024
-"""The number of kinds of reservations whose scores are cached, with 16 bytes for each node. Beyond it, the one that
-was unused longest is removed."""
+"""The number of kinds of reservations whose scores are cached, at 16 bytes per node. Beyond this number, the least
+recently used kind is evicted."""
 SERVICE = 1 << 32
 """The weight of a task of the same service. With `spread`, one such task outweighs any number of others."""
 
@@ -73,8 +73,8 @@ class Placer:
         self._all = np.arange(len(fleet))
 
     def place(self, wanted: Reservation, *, service: str = "", is_new: bool = True) -> Placed | Unplaced:
-        """Place a replica on the best node, the first of equal ones. `is_new=False`: it was requested before and has
-        waited.
+        """Place a replica on the best node; ties go to the first. Pass `is_new=False` for a replica that was requested
+        before and has been waiting.
 
         With the profile `spread`, nodes with fewer tasks of the same `service` come first. Raises InvalidRequest if
         the reservation does not match the columns of the fleet.
@@ -96,7 +96,8 @@ class Placer:
     def place_same(self, wanted: Reservation, count: int, most: Ints) -> list[Placed]:
         """Place `count` equal replicas with the same result as `place` for each. Fewer if some do not fit.
 
-        most: int64[nodes], the maximum for each node. These replicas do not count as requests, which `know` sets.
+        most: int64[nodes], the maximum for each node. These replicas are not counted as requests; call `know` to set
+        those counts.
         """
         kind = self._kind(wanted)
         self._refresh(kind)
@@ -161,7 +162,7 @@ class Placer:
         return [answers[index] for index in range(len(wanted))]
 
     def order_of(self, wanted: Sequence[Reservation]) -> list[int]:
-        """The order in which a batch is placed, as indices. Equal replicas keep theirs.
+        """The order in which a batch is placed, as indices. Equal replicas keep their relative order.
 
         Replicas that need the most GPUs go first, so that small shares fill what they leave. Among these, replicas
         that need the least of everything else go first, so that no GPU is left without other resources. Replicas

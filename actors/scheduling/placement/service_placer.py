@@ -1,8 +1,8 @@
 """Places the replicas of a service by affinity, preferences and profile, and selects their GPUs.
 
-Affinities come first: nodes with a higher sum of weights are filled before others. Among equal ones, replicas are
-spread evenly over the groups of the preferences, and the profile selects a node within a group. `spread` and
-`binpack` use closed formulas, with the same result as placing replicas one by one. `cosine` and `mixed` place them
+Affinities come first: nodes with a higher sum of weights are filled before others. Among nodes with the same sum,
+replicas are spread evenly over the groups of the preferences, and the profile selects a node within a group. `spread`
+and `binpack` use closed formulas, with the same result as placing replicas one by one. `cosine` and `mixed` place them
 one by one with cached scores, and `usage` by measurements (`measured_usage.py`).
 
 The work of a plan is limited in counted steps instead of time, so that the result is the same on every machine.
@@ -32,7 +32,7 @@ from .scored_placer import NO_ROOM, Placer
 MAX_WORK = 1_200
 """The maximum work of a plan, in steps of about 5 µs. The next plan continues."""
 CALL, DEVICES = 40, 1
-"""The cost of starting with a service, and of selecting a replica's devices."""
+"""The cost, in steps, of beginning to place a service, and of selecting a replica's devices."""
 REPLICA = {"cosine": 8, "mixed": 20, "usage": 2}
 """The cost of placing one replica by its score."""
 NODES_A_STEP = 5
@@ -112,13 +112,13 @@ class ServicePlacer:
         self._unplaceable[needs, spec.placement] = None
 
     def room_is_back(self) -> None:
-        """The room contains resources again that were subtracted from it."""
+        """Note that resources have been returned to the room, so that replicas that did not fit are tried again."""
         self._unplaceable.clear()
         self._in_step = None
 
     @property
     def is_spent(self) -> bool:
-        """Whether the remaining replicas have to wait for the next plan."""
+        """Whether the plan has used up its work budget, so that the remaining replicas must wait for the next plan."""
         return self._work_left <= 0
 
     def choose(
@@ -132,7 +132,8 @@ class ServicePlacer:
         faulty: Mask,
         slots_free: Ints,
     ) -> PlacedReplicas:
-        """The nodes of these replicas. Fewer if some do not fit or exceed the work of one plan.
+        """Choose the nodes for `count` replicas. Returns fewer if some do not fit, or if the plan's work budget runs
+        out.
 
         most: int64[nodes], the maximum for each node. held: the existing replicas of the service. faulty: nodes that
         come last in any case. slots_free: int64[nodes], by which `spread` ranks nodes.
@@ -303,8 +304,8 @@ class ServicePlacer:
         return self._loads
 
     def _by_usage(self, name: str, needs: Needs, count: int, most: Ints, *, sign: int = 1) -> Ints:
-        """int64[nodes]: each replica goes to the node with the lowest usage in percent and, among equal ones, to that
-        with the most free slots. With `sign` -1, replicas leave in the reverse order.
+        """int64[nodes]: how many replicas each node gets. Each replica goes to the node with the lowest usage in
+        percent, and ties go to the node with the most free slots. With `sign` -1, replicas leave in the reverse order.
 
         The other replicas of this service in the same plan count, so they are spread even without measurements.
         """

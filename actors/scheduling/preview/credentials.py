@@ -17,7 +17,8 @@ _NOT_COMPARED = "credentials", "credentials count as changed: this token may not
 
 
 def exposure_by(plan_request: PlanRequest, stored: Mapping[str, ServiceRecord]) -> Outcome | None:
-    """The refusal of a plan that would show a stored credential. Older rules do not refuse the change itself."""
+    """Return a refusal if the plan would reveal a stored credential. This check is needed because older rules do not
+    refuse the change itself."""
     specs: tuple[tuple[str, ServiceSpec], ...] = ()
     if isinstance(plan_request, ServicePlanRequest):
         specs = ((plan_request.name, plan_request.spec),)

@@ -34,8 +34,8 @@ ImageChange = Literal["", "changes", "may-change"]
 
 
 class FieldChange(msgspec.Struct, frozen=True, kw_only=True):
-    """The old and the new value of a field such as `placement.constraints`, or None if it is not set. If both are the
-    same, what changes is hidden. replaces: whether this replaces running replicas."""
+    """The old and the new value of a field such as `placement.constraints`, or None if it is not set. If both look the
+    same, the part that changes is hidden. `replaces` says whether the change replaces running replicas."""
 
     field: str
     before: Any
@@ -49,10 +49,10 @@ class ServicePlanned(msgspec.Struct, frozen=True, kw_only=True):
     starts, stops: replicas that are added or removed. moves: replicas that start on another node because theirs is no
     longer available or suitable. replaces: replicas that get a different template. keeps: unaffected replicas. waits,
     waited: replicas without a node at the end, and at the beginning. nodes: (name, starts, stops) of each affected
-    node, in the order in which they joined. preempted_by: (service, replicas) for which this many stop or move. reason,
-    summary, failed_filters: why replicas wait, in a sentence, in numbers of nodes, and for each node. If none waits,
-    `reason` is why replicas do not leave their nodes. interruption: why an update would stop all its running replicas
-    before a new one runs, if it would.
+    node, in the order in which they joined. preempted_by: (service, count) pairs, which say how many replicas stop or
+    move to make room for each other service. reason, summary, failed_filters: why replicas wait: as a sentence, as
+    counts of nodes, and node by node. If none waits, `reason` is why replicas do not leave their nodes. interruption:
+    why an update would stop all its running replicas before a new one runs, if it would.
     """
 
     name: str
@@ -164,8 +164,8 @@ def _concerned(
     forecast: Forecast,
     lost: dict[str, Counter[int]],
 ) -> Iterator[str]:
-    """The services in the request, followed by the services with a replica that starts, stops, is lost or starts to
-    wait, in order."""
+    """Yield the names of the affected services: first those in the request, then, in order, every service with a
+    replica that starts, stops, is lost or begins to wait."""
     named: tuple[str, ...] = ()
     match plan_request:
         case ServicePlanRequest(name=name):

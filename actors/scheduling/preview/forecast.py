@@ -40,7 +40,7 @@ from ..reconcile import CALL_SLICE, call_slices, repair_slices
 MOST_STEPS = 1_000
 """A long update, one replica at a time, is only followed up to this number of steps."""
 MOST_S = 86_400
-"""An update is only followed for this time: one day."""
+"""An update is followed for at most this many seconds, which is one day."""
 RUNS_A_PIECE = 1_000
 
 
@@ -162,7 +162,8 @@ class Forecast:
         return found
 
     def _carry_out(self, plan: Plan | Command) -> Generator[None, None, None]:
-        """All stops before all starts, as when a plan is applied at once, but in parts."""
+        """Apply a plan in parts, yielding in between. All stops come before all starts, as when the plan is applied at
+        once."""
         if isinstance(plan, ExecuteCall):
             head = self.state.head()
             services = 0 if head is None else len(head.services)
@@ -201,7 +202,7 @@ class Forecast:
 
 
 def _pieces(part: ServicePlan) -> list[ServicePlan]:
-    """The starts of one service, a thousand runs at a time."""
+    """Split the starts of one service into plans of at most a thousand runs each."""
     run, mask = 3 * PLAN.itemsize, REPORT.itemsize
     return [
         msgspec.structs.replace(

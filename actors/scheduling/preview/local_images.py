@@ -11,8 +11,8 @@ from .effects import Planned, ServicePlanned
 
 
 class LocalImage(msgspec.Struct, frozen=True, kw_only=True):
-    """An image that no registry has. `holders` are the nodes whose engines are known to have it, and `senders` those
-    of them from which others can copy it. `is_for_any_arch`: the service names its platform."""
+    """An image that no registry has. `holders` are the nodes whose engines are known to have it, and `senders` are the
+    holders from which other nodes can copy it. `is_for_any_arch` is true if the service specifies its platform."""
 
     name: str
     holders: tuple[str, ...]
@@ -43,7 +43,7 @@ class LocalImages(msgspec.Struct, frozen=True, kw_only=True):
         return image is None or node in image.holders or image.has_sender(self.arches.get(node, ""), lost)
 
     def correct_plan(self, planned: Planned, lost: Collection[str]) -> Planned:
-        """Let the replicas wait whose new nodes could not get their image."""
+        """Count replicas as waiting if their new nodes could not get their image."""
         services = [self._correct_service(service, lost) for service in planned.services]
         return msgspec.structs.replace(planned, services=tuple(services))
 

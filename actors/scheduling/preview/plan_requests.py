@@ -41,9 +41,9 @@ class StackPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="s
     keeps: tuple[str, ...] = ()
     like_compose: bool | None = None
     mounted_ranges: tuple[tuple[str, str, str], ...] = ()
-    """For its dangers: `Findings.ranges`."""
+    """The value of `Findings.ranges`, for finding the dangers of the deployment."""
     defaults: tuple[tuple[str, str], ...] = ()
-    """For its dangers: `Findings.defaults`."""
+    """The value of `Findings.defaults`, for finding the dangers of the deployment."""
 
 
 class CallPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="call"):
@@ -68,7 +68,7 @@ class LossPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="lo
 
 
 class SurvivalPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="survival"):
-    """Lose each node separately, and find out which losses would leave no more replicas waiting."""
+    """Lose each node separately, and find out which losses would not increase the number of waiting replicas."""
 
 
 PlanRequest = (

@@ -1,7 +1,7 @@
-"""Determines which single nodes could be lost without leaving more replicas waiting.
+"""Determines which single nodes could be lost without increasing the number of waiting replicas.
 
-Most nodes of a large cluster need no plan for this: if the others have room for all replicas of a node regardless of
-how it is distributed, none would wait. For the remaining nodes, the loss is planned separately on a copy of the
+Most nodes of a large cluster need no plan for this: if the other nodes have room for all replicas of a node, no matter
+how these are distributed, none would wait. For each remaining node, the loss is planned separately on a copy of the
 state.
 """
 
@@ -41,8 +41,9 @@ class Loss(msgspec.Struct, frozen=True, kw_only=True):
 class Survival(msgspec.Struct, frozen=True, kw_only=True):
     """Which nodes the cluster can lose.
 
-    `survivable` counts the `nodes` whose loss would leave no more replicas waiting. `losses` are the others, in the
-    order in which they joined. unknown: nodes beyond the maximum number of plans."""
+    `survivable` counts the `nodes` whose loss would not increase the number of waiting replicas. `losses` are the
+    others, in the order in which they joined. unknown: nodes beyond the maximum number of plans.
+    """
 
     made_at: int
     nodes: int
@@ -114,9 +115,10 @@ class _EqualServices(msgspec.Struct, frozen=True):
 
 
 class _Proof:
-    """Proves that the other nodes have room for everything on a node, in any order and on any of them.
+    """Proves that the other nodes have room for everything on a node, in whatever order and wherever its replicas are
+    placed.
 
-    A replica of one kind reduces the room of another kind on its node by a limited number. The current room on the
+    Placing a replica of one kind can only reduce the room for another kind by a bounded amount. The current room on the
     other nodes minus the maximum reduction is therefore guaranteed.
     """
 
@@ -128,7 +130,8 @@ class _Proof:
         self._waiting: list[tuple[_EqualServices, int]] | None = self._demands()
 
     def holds_without(self, node: NodeRecord) -> bool:
-        """Whether this is certain. False does not prove the opposite."""
+        """Whether the other nodes certainly have room for all replicas of this node. False only means that this could
+        not be proved."""
         if self._waiting is None:
             return False
         demands: dict[tuple[Needs, Placement, str], int] = {}
@@ -147,12 +150,13 @@ class _Proof:
         )
 
     def _taken(self, kind: _EqualServices, demands: list[tuple[_EqualServices | None, int]]) -> int:
-        """The maximum room of this kind that others could use."""
+        """Return the most room for this kind that replicas of other kinds could use up."""
         others = [(other, count) for other, count in demands if other is not None and other is not kind]
         return sum(_worth(other.needs, kind.needs) * count for other, count in (*others, *(self._waiting or ())))
 
     def _demands(self) -> list[tuple[_EqualServices, int]] | None:
-        """Replicas that wait or move anyway, and could be placed first. None if their number cannot be limited."""
+        """List the replicas that are waiting or moving anyway, and could be placed first. None if there is no upper
+        bound for their number."""
         known = self._state.rebalance()
         if self._state.head() is not None or (known is not None and known.is_under_way):
             return None
@@ -194,8 +198,8 @@ class _Proof:
 
 
 def _worth(taken: Needs, needed: Needs) -> int:
-    """The maximum number of replicas that need `needed` for which there is no more room after placing one that takes
-    `taken`."""
+    """Return the most replicas with the needs `needed` that can lose their room when one replica with the needs `taken`
+    is placed."""
     takes = dict(taken.more)
     parts = [(taken.slots, needed.slots), *((takes.get(name, 0), units) for name, units in needed.more)]
     return max(-(-units // each) for units, each in parts)

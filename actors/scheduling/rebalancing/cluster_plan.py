@@ -7,8 +7,8 @@ move helps, two replicas are exchanged. After that, each service is spread more 
 even (`service_spread.py`). Replicas that should be in another group of nodes, such as a zone, move before all others,
 which would otherwise take their places.
 
-It uses the state at the start, and yields after a few milliseconds at most. Equal states give equal plans, so a dry
-run shows what will be done.
+The planner uses the state as it was at the start, and yields after a few milliseconds at most. Equal states give equal
+plans, so a dry run shows what will be done.
 """
 
 from __future__ import annotations
@@ -35,15 +35,16 @@ from .search import Search
 from .service_spread import ServiceSpread, next_move
 
 WORTH = 4
-"""A move must gain more than this fraction of the replica's usage, so an even cluster is left unchanged."""
+"""A move must gain more than 1/WORTH of the replica's usage, so that a balanced cluster is left unchanged."""
 MOST_TASKS = 2_048
 MOST_SOURCES = 512
 MOST_A_SOURCE = 16
-"""In a cluster with more replicas than this, only the fullest nodes are considered, and this many replicas of each."""
+"""In a cluster with more than MOST_TASKS replicas, only the MOST_SOURCES fullest nodes are considered, and
+MOST_A_SOURCE replicas of each."""
 UNEVEN = (PORT, "gpu")
 """Resources that are not evened out: a port is either free or in use, and replicas with a GPU do not move."""
 ENDLESS = 1 << 50
-"""The amount for resources that a node does not limit, which floats represent exactly."""
+"""The capacity that stands for an unlimited resource. It is small enough for floats to represent it exactly."""
 
 
 class EvenPlan(msgspec.Struct, frozen=True, kw_only=True):
@@ -235,7 +236,8 @@ class _ClusterColumns:
 
 
 class _Spreading:
-    """The spread of each service, one after the other, including earlier moves. `made` are all moves so far."""
+    """Improves the spread of one service after another, taking earlier moves into account. `made` lists all moves so
+    far."""
 
     def __init__(self, fleet: _ClusterColumns, most: int) -> None:
         self.made: list[tuple[int, int, int]] = []
@@ -245,8 +247,8 @@ class _Spreading:
         self._may = fleet.movable.copy()
         self._units = fleet.requirement()
         self._taken: Ints | None = fleet.taken.copy() if fleet.state.unsettled() else None
-        """Waiting replicas may take the room that a move releases before the next one starts, so only arrivals count.
-        """
+        """The usage of each node, counting the moves that arrive but not those that leave. Only set if services are
+        unsettled, whose waiting replicas may take the room that a move releases before the next move starts."""
         self._services = [number for number in self._able() if fleet.services()[number].spec.placement.preferences]
 
     def _able(self) -> list[int]:
@@ -312,8 +314,8 @@ class _Spreading:
         return found and (int(able[self._place[able] == found[0]][-1]), *found)
 
     def _in_return(self, move: tuple[int, int, int], before: int) -> tuple[int, int, int] | None:
-        """A move in the opposite direction, so that the load stays as even and the other service is spread at least
-        as well."""
+        """Find a move of another service in the opposite direction, which keeps the load as even as before, and spreads
+        that service at least as well. None if there is no such move."""
         fleet, (moved, source, target) = self._fleet, move
         there = np.flatnonzero((self._place == target) & self._may & (fleet.service != fleet.service[moved]))
         for number in distinct(fleet.service[there]):
@@ -372,6 +374,6 @@ def _some_of_each(wanted: Tasks) -> Tasks:
 
 
 def _rank(keys: Ints) -> Ints:
-    """int64[n]: the number of neighbours before each that have the same key. Equal keys must be adjacent."""
+    """int64[n]: the position of each key within its run of equal keys, counted from 0. Equal keys must be adjacent."""
     first = np.flatnonzero(np.append(True, np.diff(keys) != 0)[: keys.size])
     return np.arange(keys.size) - np.repeat(first, np.diff(np.append(first, keys.size)))

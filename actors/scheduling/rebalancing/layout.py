@@ -17,8 +17,8 @@ Floats = npt.NDArray[np.float64]
 
 
 class Layout:
-    """The node of every task, starting with its home, and the exact `cost` of that. Tasks that have moved can only
-    return home."""
+    """Tracks the node of every task, initially its home, and the exact `cost` of this assignment. A task that has moved
+    can only return home."""
 
     def __init__(self, fleet: Problem) -> None:
         self.fleet = fleet
@@ -37,8 +37,9 @@ class Layout:
         self._held[-1] = 0
 
     def _set_levels(self, empty: Iterable[object], steps: Iterable[object], weights: Iterable[object]) -> None:
-        """A level, such as the load of a resource beyond its safety level, has a cost above 0. For each one: its value
-        on each node without tasks, by how much each task raises it, and the cost of a unit."""
+        """Define the levels. A level is a quantity that incurs a cost when it is above 0, such as the load of a
+        resource beyond its safety level. For each level, `empty` is its value on each node without tasks, `steps` is
+        how much each task raises it, and `weights` is the cost of a unit."""
         self._step = _floats(steps)
         self._level = _floats(empty) + self._on_nodes(self._step)
         self._weight = _floats(weights)

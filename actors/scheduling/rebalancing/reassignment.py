@@ -1,5 +1,5 @@
-"""Rebalances the fleet of a program, which has more rules and costs than a cluster: an ordered list of moves that are
-each possible when their turn comes. Clusters need nothing of this.
+"""Rebalances a fleet that a program describes, with more rules and costs than a cluster has. The result is an ordered
+list of moves, each of which is possible when its turn comes. Clusters do not use this module.
 
 The model comes from Google's machine reassignment challenge (ROADEF/EURO 2012), whose machines, processes and services
 are our nodes, tasks and services. It adds these to `problem.py`:
@@ -154,7 +154,8 @@ class Reassignment:
     task_move_cost: Ints = field(default_factory=_unset)  # [T]; default: 1
     node_move_cost: Ints = field(default_factory=_unset)  # [N, N], from home; default: 0
     task_move_weight: int | None = None
-    """By default 1 or, if `transient` is given, 0, as in the releases that required it."""
+    """The weight of `task_move_cost`. It defaults to 1, or to 0 if `transient` is given, for compatibility with the
+    releases in which `transient` was required."""
     service_move_weight: int = 0
     """Multiplied by the highest number of moved tasks of any service."""
     node_move_weight: int = 0

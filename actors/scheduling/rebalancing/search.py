@@ -1,4 +1,5 @@
-"""The search for moves that make an assignment cheaper: always for the node that costs most, one move or exchange."""
+"""Searches for moves that make an assignment cheaper. Each step makes one move or exchange for the node with the
+highest cost."""
 
 from __future__ import annotations
 
@@ -54,7 +55,8 @@ class Search:
         return list(newest.values())
 
     def _move_one(self, node: int) -> bool:
-        """Make the best move. Of equal ones, it is that which spreads a service most evenly over nodes."""
+        """Make the best move away from the node, and return whether there was one. Ties go to the move that spreads a
+        service most evenly over nodes."""
         best, chosen = (0.0, 0), (-1, -1)
         for task in self._candidates(node):
             price = self.layout.prices(task)

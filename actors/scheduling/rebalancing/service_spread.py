@@ -1,8 +1,8 @@
 """Moves that spread each service more evenly: over the groups of nodes that it prefers, and over the nodes in them.
 
 The load may be even although all replicas of a service are in one zone, or on one node, whose loss would take them all.
-A replica moves only from where at least half a replica more is than the even share, and only if both places are then
-closer to theirs.
+A replica only leaves a group or node that exceeds its even share by more than half a replica, and only if the move
+brings both the source and the target closer to their shares.
 """
 
 from __future__ import annotations
