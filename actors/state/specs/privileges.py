@@ -1,6 +1,7 @@
 """Finds the settings in a spec that give a container control over its machine.
 
-They also decide whether a service keeps its tie (`ties.py`), so another one needs new rules (`state/rules.py`).
+These settings also decide whether a service keeps its tie (`ties.py`), so adding a setting requires new rules
+(`state/rules.py`).
 """
 
 from __future__ import annotations
@@ -18,7 +19,8 @@ _REMOTE = ("nfs", "nfs4", "cifs", "tmpfs")
 
 
 def privileges_of(spec: ServiceSpec) -> Iterator[tuple[str, str]]:
-    """Yield the name and the description of each. Permissions store the names, so these must never change."""
+    """Yield the name and the description of each privilege that a spec needs. Permissions store the names, so the names
+    must never change."""
     options = spec.engine_options
     if spec.privileged:
         yield "privileged", "a privileged container"
@@ -57,7 +59,8 @@ def _digest(text: str) -> str:
 
 
 def _is_of_the_machine(mount: Mount) -> bool:
-    """Whether the options of a volume mount a directory or disk, which must not bypass the rules for bind mounts."""
+    """Check whether a volume's options mount a directory or disk of the machine. Such a volume must not bypass the
+    rules for bind mounts."""
     flags = mount.driver_opts.get("o", "").split(",")
     return bool(mount.driver_opts) and (
         mount.driver_opts.get("type") not in _REMOTE

@@ -1,4 +1,4 @@
-"""A spec in responses: without secrets and credentials, and so that it can be sent back unchanged."""
+"""Hides a spec's secrets and credentials in responses, and restores them when a client sends the spec back."""
 
 from __future__ import annotations
 
@@ -50,8 +50,8 @@ def _by_key(spec: ServiceSpec) -> dict[tuple[str, ...], Text]:
 
 
 def _restored(text: Text, before: Text | None, rules: int) -> list[str]:
-    """The parts of a text, alternating with the previous credentials that it hides. If it hides more or fewer than
-    there were, it stays in one part."""
+    """Split a text at each `<hidden>`, and return its parts, alternating with the previous credentials. If the number
+    of placeholders differs from the number of previous credentials, return the whole text as a single part."""
     if before is None or HIDDEN not in text.value:
         return [text.value]
     if text.value == HIDDEN and text.is_value:
@@ -66,12 +66,14 @@ def _restored(text: Text, before: Text | None, rules: int) -> list[str]:
 
 
 def unknown_credential(spec: ServiceSpec) -> str:
-    """Where the spec still hides a credential, because there is no previous value. Empty if it does not."""
+    """Return the field in which a credential is still `<hidden>` because it has no previous value, or an empty string
+    if there is none."""
     return next((text.field for text in texts_of(spec) if HIDDEN in text.value), "")
 
 
 def exposed_credential(spec: ServiceSpec, before: ServiceSpec | None, rules: int = NEWEST_RULES) -> str:
-    """Where the spec puts a previous credential in a place that responses would not hide. Empty if it does not."""
+    """Return the field in which the spec puts a previous credential where responses would not hide it, or an empty
+    string if there is none."""
     known = {} if before is None else _by_key(before)
     for text in texts_of(spec):
         parts = _restored(text, known.get(text.key), rules)
@@ -84,7 +86,7 @@ def exposed_credential(spec: ServiceSpec, before: ServiceSpec | None, rules: int
 
 
 def _places_of(parts: list[str]) -> Iterator[tuple[int, int]]:
-    """Where the credentials among these parts are, once they are joined."""
+    """Return the start and end of each credential in the text that results from joining these parts."""
     ends = [*accumulate(map(len, parts))]
     return zip(ends[::2], ends[1::2], strict=False)
 

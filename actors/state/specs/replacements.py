@@ -11,9 +11,10 @@ FailureAction = Literal["pause", "continue", "rollback"]
 
 
 class Replacement(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """The policy for the updates, restarts and drains of a service, whatever its spec states.
+    """The policy in effect for the updates, restarts and drains of a service, which may differ from its spec.
 
-    A service with a canary starts first, and is reversible. The reasons are for users, and nothing decides by them.
+    A service with a canary starts first, and is reversible. The `why_…` fields are only shown to users; no decision
+    depends on them.
     """
 
     order: Order = "stop-first"
@@ -28,11 +29,12 @@ class Replacement(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     runs_once: bool = False
     """A replica could not run beside its successor on the same host, whatever the spec said about the order."""
     hands_over_data: bool = False
-    """A replica stops before its successor opens the same data, so its version must not return to that by itself."""
+    """Whether a replica stops before its successor opens the same data. If so, the old version must not return to that
+    data automatically."""
 
 
 CAUTIOUS = Replacement(
     why_stops_first="its update_config does not say start-first",
     why_not_rolled_back="its update_config does not say rollback",
 )
-"""What holds for a new service until the leader has decided otherwise. It is part of the state, so never change it."""
+"""The policy of a new service until the leader has chosen one. It is part of the state, so never change it."""

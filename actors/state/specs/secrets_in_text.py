@@ -31,8 +31,8 @@ _ABOUT_SETTING = re.compile(
 
 
 def secrets_of(specs: Iterable[ServiceSpec]) -> tuple[str, ...]:
-    """Everything that responses hide of these specs, the longest first. Texts with several lines are also given line by
-    line."""
+    """Return all values that responses hide in these specs, longest first. For a value with several lines, each line is
+    also included separately."""
     found: dict[str, None] = {}
     for spec in specs:
         for text in _hidden(spec):
@@ -86,7 +86,8 @@ def _starts(part: str, text: str) -> Iterator[int]:
 
 
 def _ends(secret: str, text: str) -> Iterator[tuple[int, int]]:
-    """Output that is too long begins anywhere, so perhaps within a secret."""
+    """Find the places where the end of a secret occurs, because truncated output can begin in the middle of a
+    secret."""
     done = 0
     for start in _starts(secret[-CUT:], text):
         end = start + CUT

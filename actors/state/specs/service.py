@@ -75,7 +75,7 @@ class HostPort(_Spec, frozen=True, kw_only=True):
     """A published port.
 
     mode `host`: a port of the node that one replica takes for itself, so two that publish the same never share a node.
-    mode `ingress`: a port of the service, which leads to whichever of its replicas are healthy. Specs in older logs
+    mode `ingress`: a port of the service, which routes to whichever of its replicas are healthy. Specs in older logs
     have no mode and mean `host`; for a new one `parsing/specs.py` puts in `ingress`.
     """
 
@@ -92,7 +92,7 @@ class HostPort(_Spec, frozen=True, kw_only=True):
 
 
 class Domain(_Spec, frozen=True, kw_only=True):
-    """A domain name at which browsers reach the service, or with `path` only what begins with it.
+    """A domain name at which browsers reach the service. With `path`, only requests for that path reach it.
 
     `parsing/domains.py` reads the short form `shop.example.com/api:8080`, and publishes the port if nothing else does.
     """
@@ -103,13 +103,15 @@ class Domain(_Spec, frozen=True, kw_only=True):
     target: Port = 0
     """The port in the replicas; 0 = the first TCP port of the service."""
     match: Literal["below", "exact", "prefix"] = "below"
-    """Which requests belong to `/api`: also `/api/users`, no others, or even `/api.php`."""
+    """Which requests the path `/api` matches: `below` includes `/api/users`, `exact` matches only `/api`, and `prefix`
+    even includes `/api.php`."""
     password: tuple[str, ...] = ()
     """`USER:HASH` for each user. Requests can contain passwords in place of hashes."""
     allow: tuple[str, ...] = ()
     """The addresses or networks of visitors; empty = all."""
     redirect: str = ""
-    """Where visitors are sent instead. They keep their path unless this contains one."""
+    """The address to which visitors are redirected. The path of their request is kept, unless this address has a path
+    of its own."""
     temporary: bool = False
     """Browsers do not remember the redirect."""
     strip_prefix: bool = False
@@ -146,13 +148,14 @@ Profile = Literal["", "spread", "binpack", "cosine", "mixed", "usage"]
 
 
 class TakenOver(_Spec, frozen=True, kw_only=True):
-    """What a takeover has left to Docker on the host with these nodes, where the service therefore stays."""
+    """The resources that Docker still manages after a takeover. They exist only on the host with these nodes, so the
+    service stays there."""
 
     nodes: tuple[str, ...] = ()
     ports: bool = False
-    """Whether Docker publishes its ports. Only `direct_ports: false` ends that."""
+    """Whether Docker publishes the service's ports. Only `direct_ports: false` turns this off."""
     networks: bool | None = None
-    """Whether its stack has Docker's networks. False in a deployment of the stack ends that."""
+    """Whether the service's stack uses Docker's networks. Deploying the stack with False turns this off."""
 
 
 class Placement(_Spec, frozen=True, kw_only=True):
@@ -172,11 +175,13 @@ class Placement(_Spec, frozen=True, kw_only=True):
     """The nodes of the host whose files or permissions the service uses. A request without it keeps the present tie,
     and an empty list ends it (`ties.py`)."""
     taken_over: TakenOver | None = None
-    """A request without it keeps the present one (`taken_over.py`)."""
+    """What Docker still manages after a takeover. A request that omits this field keeps the current value
+    (`taken_over.py`)."""
 
     @property
     def ties(self) -> list[tuple[str, ...]]:
-        """The nodes of the host that it is tied to, and of the one that it was taken over on, if there are such."""
+        """The nodes of the host that the service is tied to, and those of the host on which it was taken over. Each
+        group is omitted if it is empty."""
         return [nodes for nodes in (self.tied_to, self.taken_over.nodes if self.taken_over else ()) if nodes]
 
     @property
@@ -254,7 +259,8 @@ class Simulated(_Spec, frozen=True, kw_only=True):
 
 
 class Stabilisation(_Spec, frozen=True, kw_only=True):
-    """For how many seconds the lowest recommendation delays an increase, and the highest one a decrease."""
+    """The autoscaler's stabilisation windows, in seconds. The lowest recommendation within `up` limits an increase, and
+    the highest within `down` limits a decrease."""
 
     up: Annotated[float, between(0, 86_400)] = 0.0
     down: Annotated[float, between(0, 86_400)] = 300.0
@@ -277,7 +283,7 @@ class Autoscale(_Spec, frozen=True, kw_only=True):
     every_s: Annotated[float, between(0.1, 3_600)] = 15.0
 
     def within(self, replicas: int) -> int:
-        """The nearest number within the bounds."""
+        """Clamp a number of replicas to `min` and `max`."""
         return min(max(replicas, self.min), self.max)
 
 
@@ -310,7 +316,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     placement: Placement = Placement()
     restart: RestartPolicy = RestartPolicy()
     replace_after_s: Patience = 0.0
-    """For how long replicas on a silent host are waited for; 0 = the setting of the cluster."""
+    """How long to wait before replacing the replicas on an unresponsive host; 0 = the setting of the cluster."""
     depends_on: dict[str, Literal["started", "healthy", "completed"]] = {}
     """The condition for starting the first replica: one replica of the other service runs, all of them run, or the
     job has finished."""
@@ -325,7 +331,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     force_update: Annotated[int, between(-(2**53), 2**53)] = 0  # All JSON parsers represent these exactly.
     """Changing this number replaces the replicas even if nothing else has changed."""
     autoscale: Autoscale | None = None
-    """`replicas` is then the initial number. The current one is part of the service's status."""
+    """With autoscaling, `replicas` is only the initial number. The current number is part of the service's status."""
     schedule: str = ""
     """For cron services: minute, hour, day, month and weekday, such as `*/5 * * * *`. With six fields, the first is
     the second."""
@@ -334,8 +340,8 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     """What happens if a run is due before the previous one has finished: it is skipped, both run, or it replaces the
     previous one."""
     window_s: Annotated[float, between(1, 1_000_000_000)] = 300.0
-    """A run that was missed without a leader is made up for if it is at most this old. Of several, only the last one.
-    """
+    """A run that was missed while the cluster had no leader starts late if it is at most this old. If several runs were
+    missed, only the last one starts."""
 
     # Settings of the container or process, with their names and meaning in Compose. `containers.py` contains the
     # types.
@@ -384,9 +390,11 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     logging: Logging = Logging()
     engine_options: EngineOptions = EngineOptions()
     container_name: str = ""
-    """The name of the container for other programs, such as `docker exec`. Of several replicas, one has it."""
+    """The name of the container for other programs, such as `docker exec`. If there are several replicas, only one has
+    this name."""
     expose: tuple[str, ...] = ()
-    """Ports that containers like Compose's declare, for proxies that read the engine: `3000`, `53/udp`, `7000-7009`."""
+    """The ports that a Compose-style container declares, for proxies that query the engine: `3000`, `53/udp`,
+    `7000-7009`."""
     backups: tuple[VolumeBackup, ...] = ()
     """The backup settings of the volumes that the service mounts."""
     standbys: Annotated[int, between(0, 9), msgspec.Meta(extra_json_schema={"enum": [0, 2]})] = 0
@@ -439,7 +447,7 @@ TEMPLATE = (
 )
 """The fields from which a replica is created. Changing them replaces the replicas, changing others does not."""
 LOADS = ("simulate.usage", "simulate.demand")
-"""Except for these: the load of simulated replicas is external and may change while they run."""
+"""The exceptions to `TEMPLATE`: the load of simulated replicas is external, and may change while they run."""
 
 NEWER_IN_SPECS = {
     "ServiceSpec.container_name": 7,
@@ -473,11 +481,13 @@ NEWER_IN_SPECS = {
     **dict.fromkeys(("Limits.memory_swap_mib", "Logging.driver", "Logging.options"), 17),
     **dict.fromkeys(("Placement.taken_over", "TakenOver"), 17),
 }
-"""The `commands.RULES` that newer parts of a spec need. A spec with one of them waits until all hosts know it."""
+"""The version of the rules (`commands.RULES`) that each newer part of a spec needs. A spec that uses such a part waits
+until all hosts know that version."""
 
 
 def tidied(spec: ServiceSpec) -> ServiceSpec:
-    """A copy of the spec without parts that only contain default values, so that equal specs have equal bytes."""
+    """Return a copy of the spec in which parts that only contain default values are omitted when encoded, so that equal
+    specs have equal bytes."""
     said_nothing: dict[str, object] = {name: part for name, part in _PARTS.items() if getattr(spec, name) == part}
     if spec.autoscale is not None and spec.autoscale.stabilisation_s == _CALM:
         said_nothing["autoscale"] = msgspec.structs.replace(spec.autoscale, stabilisation_s=_CALM)
@@ -507,7 +517,8 @@ def nested_cluster(parent: str, service: str) -> str:
 
 
 def one_a_node(spec: ServiceSpec) -> ServiceSpec:
-    """The nodes of a nested cluster are on different nodes, because two on the same one would be lost together."""
+    """Limit the spec of a nested cluster to one replica per node, because two of its nodes on the same node would be
+    lost together."""
     place = msgspec.structs.replace(spec.placement, max_replicas_per_node=1)
     return msgspec.structs.replace(spec, placement=place)
 
@@ -560,7 +571,8 @@ def restart_of(spec: ServiceSpec, *, is_real: bool) -> RestartPolicy:
 
 
 TEMPORARY = "raftyard.temporary"
-"""A label of containers of a service for a single command, with the name of the service like which it runs."""
+"""The container label that marks a service created for a single command. Its value names the service that it is
+modelled on."""
 
 
 def is_temporary(spec: ServiceSpec) -> bool:
@@ -575,7 +587,8 @@ def is_same_template(first: ServiceSpec, other: ServiceSpec) -> bool:
 
 
 def in_order_of(spec: ServiceSpec, before: ServiceSpec) -> ServiceSpec:
-    """The spec, with lists in the order of `before` if only an order without meaning has changed."""
+    """Return the spec with each list in the order that it has in `before`, if only its order has changed and that order
+    does not matter."""
     same: dict[str, object] = {}
     for field in (*_UNORDERED, "ports"):
         current, other = getattr(spec, field), getattr(before, field)
@@ -597,7 +610,7 @@ def in_order_of(spec: ServiceSpec, before: ServiceSpec) -> ServiceSpec:
 
 
 def in_notation_of(spec: ServiceSpec, before: ServiceSpec) -> ServiceSpec:
-    """The spec, with parts as they are in `before` if they mean the same to an engine."""
+    """Return the spec with each part written as in `before`, if both notations mean the same to an engine."""
     same: dict[str, object] = {}
     for field, meaning in _MEANINGS.items():
         current, other = getattr(spec, field), getattr(before, field)
@@ -622,8 +635,8 @@ _packed = msgspec.msgpack.Encoder().encode
 
 
 def template_of(spec: ServiceSpec) -> ServiceSpec:
-    """Keep only the fields from which a replica is created. Specs with the same template give equal bytes, by which
-    replicas are recognised when other fields change."""
+    """Return a spec with only the fields from which a replica is created. Specs with the same template yield equal
+    bytes, which identify replicas even when other fields change."""
     parts = {field: _made_from(spec, field) for field in TEMPLATE}
     # A service call changes the size of new replicas without replacing the others, so the size belongs to the task.
     parts["reservations"] = msgspec.structs.replace(spec.reservations, slots=1)

@@ -1,7 +1,8 @@
 """Describes the data of a service: where its replicas keep anything that outlives them.
 
-Whoever asks whether a service has data reads this value. It recognises databases by a table that may grow, so no log
-entry may depend on it. Where replicas have to run is another question, which `volumes.py` answers.
+All code that needs to know whether a service has data uses this description. Databases are recognised by a table that
+may grow, so no log entry may depend on the description. Where replicas have to run is another question, which
+`volumes.py` answers.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from .service import ServiceSpec
 from .volumes import Owner, has_anonymous_volumes, has_no_name, staying_mounts, written_mounts
 
 PlaceKind = Literal["volume", "directory", "anonymous", "image"]
-"""An anonymous volume is in the spec, while one of the kind `image` is declared by the image."""
+"""The kinds of places for data. An `anonymous` volume is declared in the spec, and an `image` volume by the image."""
 
 
 class DataPlace(msgspec.Struct, frozen=True, kw_only=True):

@@ -23,12 +23,13 @@ BEHIND_PROXY = (
     "firewall rules in DOCKER-USER stop applying, and every visitor comes from the network's gateway, "
     "so rules that trust private addresses let everyone in"
 )
-"""What follows when a port leaves Docker."""
+"""The consequences of moving a port from Docker to Raftyard's proxy."""
 
 
 def find_network_nodes(specs: Mapping[str, ServiceSpec], current: Collection[ServiceSpec]) -> tuple[str, ...]:
-    """Return the nodes on which a stack has Docker's networks after these specs have replaced its `current` ones. Empty
-    if it has ours. Only for rules 17; later ones store this (`networking.py`)."""
+    """Return the nodes on which a stack has Docker's networks once these specs have replaced its `current` specs. The
+    result is empty if the stack has Raftyard's networks. Only used under rules 17; later rules store the answer
+    (`networking.py`)."""
     if leaves_docker_networks(specs):
         return ()
     holders = current or specs.values()
@@ -72,8 +73,8 @@ def on_current_host(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
 
 
 def find_conflict(name: str, spec: ServiceSpec, replicas: int) -> str:
-    """Say why a stored spec cannot have this number of replicas, or its other settings, and after a semicolon what
-    helps. Empty if it can."""
+    """Explain why a stored spec cannot have this number of replicas or one of its other settings. The remedy follows
+    after a semicolon. Return an empty string if there is no conflict."""
     if has_docker_ports(spec) and (why := why_needs_proxy(spec, replicas)):
         return (
             f"{name} {why}, but Docker publishes its ports, as under Compose. Behind Raftyard's proxy, "

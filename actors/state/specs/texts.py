@@ -35,7 +35,7 @@ class Text(NamedTuple):
 
     @property
     def is_value(self) -> bool:
-        """Whether `<hidden>` alone stands for all of it."""
+        """Whether a lone `<hidden>` stands for the entire text."""
         return self.kind != "text"
 
     @property
@@ -74,7 +74,7 @@ def texts_of(spec: ServiceSpec) -> list[Text]:
 
 
 def with_texts(spec: ServiceSpec, change: Change) -> ServiceSpec:
-    """The spec with what `change` makes of each text."""
+    """Return the spec with each text replaced by the result of `change`."""
     parts: dict[str, object] = {}
     for field in ("env", "labels", "container_labels"):
         if values := getattr(spec, field):

@@ -22,7 +22,7 @@ def tie_of(spec: ServiceSpec) -> tuple[str, ...]:
 
 
 def keep_tie(spec: ServiceSpec, before: ServiceSpec | None) -> ServiceSpec:
-    """Give a spec the tie of the one that it replaces, unless it says otherwise, or the tie has lost its purpose."""
+    """Carry the tie over from the previous spec, unless the new spec states its own tie or no longer needs one."""
     stated = spec.placement.tied_to
     if before is None or not (former := tie_of(before)):
         return with_tie(spec, (), as_label=False) if stated == () else spec
@@ -52,7 +52,8 @@ def with_tie(spec: ServiceSpec, nodes: tuple[str, ...], *, as_label: bool) -> Se
 
 
 def _still_needs_tie(spec: ServiceSpec, before: ServiceSpec) -> bool:
-    """A service that never used its host was tied for a reason that only its user knows."""
+    """Check whether a service still needs its tie. If the service did not use its host before either, it was tied for a
+    reason that only its user knows, so the tie stays."""
     gets_standbys = spec.standbys and not before.standbys
     return not gets_standbys and (_uses_host(spec) or not _uses_host(before))
 

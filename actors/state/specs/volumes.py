@@ -22,8 +22,8 @@ from .placeholders import SLOT as SLOT
 from .service import Placement, ServiceSpec
 
 LOST = "lost"
-"""Stands for the engine of a volume whose data only exists as a backup. If that `is_chosen`, a volume of the same name
-may be of any age, and only a user can decide to continue with it."""
+"""A placeholder for the engine of a volume whose data only exists as a backup. If the volume is also `is_chosen`, an
+existing volume of the same name may be of any age, and only a user can decide to continue with it."""
 _IN_MEMORY_OR_NETWORK = ("tmpfs", "nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "9p")
 
 
@@ -53,8 +53,11 @@ class Located(Placement, frozen=True, kw_only=True):
 
 
 class Owner(msgspec.Struct, frozen=True):
-    """What the names of a service's volumes depend on, besides its spec. has_volumes: its image declares some.
-    with_directories: the rules are in effect by which directories of a host count."""
+    """What the names of a service's volumes depend on, besides its spec.
+
+    has_volumes: the service's image declares volumes. with_directories: the rules in effect treat a host's directories
+    as volumes.
+    """
 
     service: str
     stack: str = ""
@@ -63,7 +66,8 @@ class Owner(msgspec.Struct, frozen=True):
 
 
 def anonymous(service: str) -> str:
-    """All anonymous volumes of a slot, as one. Volumes of engines cannot have such a name."""
+    """Return a single name that stands for all anonymous volumes of a slot. No volume on an engine can have such a
+    name."""
     return f"{service}.{SLOT}:anonymous"
 
 
@@ -154,8 +158,8 @@ def _is_in_memory(mount: Mount) -> bool:
 
 
 def may_overlap(located: ServiceSpec) -> bool:
-    """Whether a replica may run beside its successor on another host: it is bound neither to data, nor to a node or an
-    address, and its runs are not counted."""
+    """Check whether a replica may run beside its successor on another host. This requires that it is not bound to data,
+    a node or an address, and that its runs are not counted."""
     has_address = any(network.ipv4_address or network.ipv6_address for network in located.networks.values())
     is_bound = isinstance(located.placement, Located) or has_address
     return located.mode == "replicated" and located.cluster is None and not is_bound

@@ -115,14 +115,16 @@ def advance_upgrade(tables: ClusterTables, change: Change, command: c.AdvanceUpg
 
 
 def _in_next_epoch(database: Database) -> Database:
-    """End all sessions. If possible, the primary is elected again, because ALTER SYSTEM only applies there."""
+    """Begin the next epoch, which ends all sessions. If possible, the same primary is elected again, because ALTER
+    SYSTEM only applies to that member."""
     group = database.group
     others = () if group.primary is None else tuple([member for member in range(MEMBERS) if member != group.primary])
     return replace(database, group=apply(group, Decision("begin", group.epoch)), passed_over=others, rebuilding=None)
 
 
 def _switch(tables: ClusterTables, change: Change, service: Service, edition: Edition, *, is_revert: bool) -> None:
-    """Replace all members at once. This is no update, so nothing rolls it back."""
+    """Switch a service to another edition, replacing all members at once. This is not an update, so it is never rolled
+    back."""
     upgrade, former = tables.upgrades[service.name], current_edition(service)
     earlier = () if upgrade.switch is None else upgrade.switch.retired
     retired = tuple([volume for volume in (*earlier, former.volume) if volume != edition.volume])
@@ -178,7 +180,7 @@ def _find_interference(tables: ClusterTables, upgrade: Upgrade) -> str:
 
 
 def _fail(tables: ClusterTables, change: Change, upgrade: Upgrade, reason: str) -> None:
-    """End an upgrade, and have its volume deleted, which no client has used."""
+    """Mark an upgrade as failed, and schedule the deletion of its new volume, which no client has used."""
     abandon_upgrade(tables, change, upgrade, reason)
     volume = upgrade.target.volume
     if any(volume in service.volumes for service in tables.services):

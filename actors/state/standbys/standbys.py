@@ -1,9 +1,9 @@
-"""Keeps a group for each service with standbys, gives its members their hosts, and applies what leaders decide.
+"""Keeps a group for each service with standbys, assigns hosts to its members, and applies the leader's decisions.
 
-A group ends with its service or with the setting. The volume then stays where the last primary was, which has every
-acknowledged commit, so the next group or a single replica continues with that. Once that host is known to have lost
-its disk, the setting cannot be removed until there is a new primary. A loss that nobody has noticed yet counts as one
-after the removal.
+A group ends when its service or the `standbys` setting is removed. The volume then stays on the host of the last
+primary, which has every acknowledged commit, so the next group or a single replica continues with that data. Once that
+host is known to have lost its disk, the setting cannot be removed until there is a new primary. A loss that nobody has
+noticed yet is treated as if it had happened after the removal.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from ..values.standbys import ADOPTED, MEMBERS, Database, Group, apply, with_ite
 
 
 def review(tables: ClusterTables, change: Change) -> None:
-    """Follow what a command has changed about services and nodes."""
+    """Update the groups after a command has changed services or nodes."""
     databases = tables.databases
     if not databases and not tables.services.is_watched:
         return
@@ -77,7 +77,8 @@ def _forget_removed_hosts(tables: ClusterTables, change: Change, database: Datab
 
 
 def places_of(volumes: VolumeTable, database: Database, member: int) -> Mask:
-    """The nodes on which a member can start: on its host, or else on one without a member. The founder is first."""
+    """Return the nodes on which a member can start: those of its host or, if it has none yet, of any host without a
+    member. The founder is placed before the other members."""
     nodes = volumes.nodes
     volume, engine, founder = database.volume, database.engines[member], database.group.founder
     if member == founder:
@@ -156,7 +157,7 @@ def decide(tables: ClusterTables, change: Change, command: DecideStandbys) -> Ou
 
 
 def _release(tables: ClusterTables, change: Change, database: Database, member: int) -> Outcome:
-    """A standby gives up its host. Its copy of the volume stays there."""
+    """Release a standby from its host. Its copy of the volume stays there."""
     if database.group.founder is not None or database.group.primary in (None, member):
         return Outcome(duplicate=True)
     tables.databases[database.service] = replace(database, engines=with_item(database.engines, member, None))

@@ -29,7 +29,8 @@ def current_edition(service: Service) -> Edition:
 
 
 def new_edition(tables: ClusterTables, service: Service, image: str, target: str) -> Edition:
-    """Choose a volume that does not exist yet. Without a `target`, it is mounted where official images expect it."""
+    """Return the edition for a new image, with a volume that does not exist yet. Without a `target`, the volume is
+    mounted where official images expect it."""
     old, major = current_edition(service).mount, major_version(image)
     moves = major >= 18 and normalized(old.target) == MOUNT_UNTIL_17 and "PGDATA" not in service.spec.env
     target = target or (MOUNT_SINCE_18 if moves else old.target)
@@ -50,8 +51,8 @@ def with_edition(spec: ServiceSpec, edition: Edition) -> ServiceSpec:
 
 
 def successor_spec(service: Service, edition: Edition) -> ServiceSpec:
-    """Describe members that no client finds. They run no init scripts, because the dump has their results, and reserve
-    nothing, because they work instead of the old members."""
+    """Build the spec of the successor, whose members clients cannot find. The members run no init scripts, because the
+    dump contains their results. They reserve no resources, because they work in place of the old members."""
     created = replace(edition.mount, external=False, exact_name=edition.mount.external or edition.mount.exact_name)
     spec, plain = with_edition(service.spec, replace(edition, mount=created)), ServiceSpec()
     volumes = [mount for mount in spec.volumes if not _is_init_script(mount.target)]

@@ -42,7 +42,7 @@ class QueuedCall(msgspec.Struct, kw_only=True, array_like=True):
     """Who has submitted it."""
 
     def is_for(self, call: ServiceCall) -> bool:
-        """Whether both calls request the same. The order of fields in the body does not matter."""
+        """Check whether `call` requests the same as this call. The order of fields in the body does not matter."""
         if self.call.body == call.body:
             return True
         try:
@@ -87,7 +87,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CallQueue:
-    """The first call in the queue is being executed (`spreading`), and is never merged."""
+    """The waiting and finished service calls. The first call in the queue is being executed (`spreading`), and is never
+    merged."""
 
     def __init__(self, known: tuple[QueuedCall, ...] = ()) -> None:
         self._known: dict[str, QueuedCall] = {}
@@ -208,7 +209,7 @@ class CallQueue:
             head.status = "spreading"
 
     def finish(self, result: Result) -> QueuedCall:
-        """The first call in the queue is complete, including all that were merged into it."""
+        """Complete the first call in the queue, and all calls that were merged into it."""
         head = self.head()
         assert head is not None, "no call is in line"
         self._leave_line(head)

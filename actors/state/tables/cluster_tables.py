@@ -77,7 +77,7 @@ class ClusterTables:
         self.rules = 0
         """The version of the rules by which commands are applied (`commands.RULES`)."""
         self.preempted: dict[int, str] = {}
-        """The service that displaced replicas of a waiting one, by its number."""
+        """For each waiting service, by number: the name of the service that displaced its replicas."""
         self.networking: dict[str, StackNetworking] = {}
         """By stack."""
         self.documents: dict[str, tuple[str, dict[str, str]]] = {}
@@ -85,10 +85,10 @@ class ClusterTables:
         self.removed: dict[str, RemovedService] = {}
         """By name, oldest first (`state/services/removals.py`)."""
         self.previous_deployments: dict[str, PreviousDeployment] = {}
-        """By stack, until there are `releases` (`state/older_rollbacks/`)."""
+        """The previous deployment of each stack. Only used until `releases` are recorded (`state/older_rollbacks/`)."""
         self.releases = ReleaseTable()
         self.notices: dict[int, tuple[StoredNotice, ...]] = {}
-        """About replicas on each node, by its number (`state/tables/notices.py`)."""
+        """The notices about the replicas on each node, by node number (`state/tables/notices.py`)."""
         self.backups: dict[str, BackupRecord] = {}
         """By volume."""
         self.backup_key: SshKey | None = None
@@ -106,13 +106,13 @@ class ClusterTables:
         self.former_stacks: tuple[str, ...] = ()
         """The stacks that were removed while they had volumes (`state/access/older_ownership.py`)."""
         self.owners: dict[tuple[str, str], OwnerRecord] = {}
-        """Of volumes and networks, by kind and name (`state/access/owners.py`)."""
+        """The owners of volumes and networks, by kind and name (`state/access/owners.py`)."""
         self.notifying = Notifying()
         self.history: HistoryTable | None = None
         """The history of events. Only servers keep one."""
         self.running: dict[int, int] = {}
-        """How many of a service's placed tasks are running, by its number. Otherwise, each list of services would count
-        them again."""
+        """The number of placed tasks that are running, by service number. It is cached so that listing services does
+        not count them again."""
         self._suspects: dict[int, None] = {}
 
     def follow_rules(self, rules: int) -> None:
@@ -146,8 +146,8 @@ class ClusterTables:
     # nodes
 
     def set_node(self, record: NodeRecord) -> int:
-        """The reachability, availability or labels of a node have changed. Its replicas now count as placed or lost,
-        and may be misplaced."""
+        """Store a node whose reachability, availability or labels have changed. Its replicas are counted again as
+        placed or lost, and may now be misplaced."""
         replicas, before = self.tasks.of_node(record.number).desired(), self.nodes.records[record.number]
         self.count(replicas, -1)
         self.nodes.set(record)
@@ -189,7 +189,8 @@ class ClusterTables:
         return replicas
 
     def nodes_restarted(self, numbers: list[int]) -> None:
-        """Restarted nodes have stopped everything that they were told to stop, except for what outlives the program."""
+        """Handle the restart of nodes. Everything that they were asked to stop has stopped, except for replicas that
+        outlive the program."""
         self._drop_unless_outliving(self.tasks.leaving().on(self.nodes.only(numbers)))
         restarted_nodes.try_again(self, numbers)
 
@@ -236,8 +237,9 @@ class ClusterTables:
         return len(replicas)
 
     def version_to_start(self, service: Service) -> int | None:
-        """The template of additional tasks. While an update is held or paused, it is the one that ran. None if they
-        have to wait, also if that version has other volumes than those by which they would be placed."""
+        """Return the template for additional tasks, or None if they have to wait. While an update is held or paused,
+        this is the version that ran. Tasks also wait if that version has different volumes from those by which they
+        would be placed."""
         if service.awaits_backup and not version_that_ran.has_older_to_start(self, service):
             return None
         if service.update is None:
@@ -311,7 +313,7 @@ class ClusterTables:
                 del self.preempted[number]
 
     def belonging(self, service: Service) -> tuple[int, int]:
-        """(replicas that should run, replicas that have to leave their nodes)."""
+        """Count the replicas that should run, and the replicas that have to leave their nodes."""
         if service.is_stopped:
             return 0, 0
         nodes, spec = self.nodes, service.spec
@@ -335,8 +337,8 @@ class ClusterTables:
         return nodes.count(nodes.open & allowed) + kept + len(self._done_elsewhere(service)), len(misplaced)
 
     def _done_elsewhere(self, service: Service) -> Ints | list[int]:
-        """The slots of a global job that is complete on nodes on which it could not start now, because it only runs
-        once."""
+        """Return the completed slots of a global job on nodes where it could not start now. They still count, because
+        the job only runs once."""
         if not service.spec.is_job:
             return []
         nodes = self.nodes
@@ -405,13 +407,13 @@ class ClusterTables:
         self.lose(change, lost)
 
     def release(self, change: Change, replicas: Tasks, kind: str, **more: str) -> None:
-        """The tasks are no longer needed. Report this."""
+        """Give up tasks that are no longer needed, and emit an event of this kind for them."""
         if replicas:
             self.tell_tasks(change, replicas, kind, **more)
             self.give_up(replicas)
 
     def give_up(self, replicas: Tasks) -> None:
-        """The tasks are no longer needed. Their slots are available immediately, and tasks that no agent has seen are
+        """Mark tasks as no longer needed. Their slots are available immediately, and tasks that no agent has seen are
         forgotten."""
         self.count(replicas, -1)
         self.tasks.shut_down(replicas, self.clock_ms)
@@ -423,7 +425,7 @@ class ClusterTables:
         self.tasks.drop(tasks.on(~self.nodes.is_real) - self.nested(tasks))
 
     def forget_tasks(self, change: Change, tasks: Tasks) -> None:
-        """The tasks have ended, or their node is being removed."""
+        """Remove tasks that have ended, or whose node is being removed."""
         if not tasks:
             return
         replicas = tasks.desired()
@@ -447,4 +449,5 @@ class ClusterTables:
 
 
 Handlers = dict[type, Callable[[ClusterTables, Change, Any], Outcome]]
-"""The function that applies each kind of command. A module with several lists them as `HANDLERS`."""
+"""Maps each kind of command to the function that applies it. A module with several such functions lists them as
+`HANDLERS`."""

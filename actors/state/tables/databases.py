@@ -15,7 +15,8 @@ class DatabaseTable(dict[str, Database]):
 
 
 class UpgradeTable(dict[str, Upgrade]):
-    """The last upgrade of each service. It outlasts the service, because an outdated file could bring that back."""
+    """The last upgrade of each service. It outlasts the service, because an outdated file could bring the service
+    back."""
 
     def active(self) -> list[Upgrade]:
         return [upgrade for upgrade in self.values() if upgrade.is_active]

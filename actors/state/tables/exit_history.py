@@ -21,7 +21,7 @@ TASK, SLOT, NODE, VERSION, STATE, AT = range(6)
 
 
 class Exit(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """How the last task of a slot has ended, in readable form. Without an exit code if it never ran."""
+    """How the last task of a slot has ended, in readable form. `code` is None if the task never ran."""
 
     task: int
     slot: int
@@ -30,7 +30,8 @@ class Exit(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class MemoryKill(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A task of this version has run out of memory, at a time on the cluster clock. of_host: its host had none left."""
+    """A task of this version has run out of memory, at a time on the cluster clock. `of_host` means that the whole host
+    had no memory left."""
 
     version: int
     at_ms: int
@@ -38,7 +39,7 @@ class MemoryKill(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 def with_kill(known: tuple[MemoryKill, ...], new: MemoryKill) -> tuple[MemoryKill, ...]:
-    """The last kills of the same version, oldest first."""
+    """Add a kill, and return the most recent kills of its version, oldest first."""
     return (*[kill for kill in known if kill.version == new.version], new)[-KILLS_KEPT:]
 
 
@@ -68,7 +69,8 @@ def rows_of(data: bytes) -> Ints:
 
 
 def added(data: bytes, tasks: Tasks, states: Ints | TaskState, now_ms: int) -> bytes:
-    """The history with these tasks added, which have ended in these states, and without excess ones."""
+    """Return the history with these tasks added, which have ended in `states`. Entries beyond the limits are
+    dropped."""
     rows = np.empty((len(tasks), 6), dtype=np.int64)
     rows[:, TASK], rows[:, SLOT], rows[:, NODE] = tasks.ids, tasks.slots, tasks.nodes
     rows[:, VERSION], rows[:, STATE], rows[:, AT] = tasks.versions, states, now_ms
@@ -85,12 +87,13 @@ def added(data: bytes, tasks: Tasks, states: Ints | TaskState, now_ms: int) -> b
 
 
 def newest(data: bytes, limit: int) -> tuple[Past, ...]:
-    """Newest first."""
+    """Return the last `limit` tasks that have ended, newest first."""
     return _as_past(rows_of(data)[::-1][:limit])
 
 
 def repeated(data: bytes, version: int, times: int) -> tuple[Past, ...]:
-    """The tasks of this version and later ones, in slots where this many of them have ended. Oldest first."""
+    """Return the ended tasks of this version or later, oldest first, but only for slots with at least `times` such
+    tasks."""
     rows = rows_of(data)
     rows = rows[rows[:, VERSION] >= version]
     _, slots, counts = np.unique(rows[:, SLOT], return_inverse=True, return_counts=True)

@@ -30,7 +30,7 @@ def devices_of(gpus: int) -> int:
 
 
 def held(needs: Needs) -> tuple[tuple[int, int], ...]:
-    """(device, milli) of a task, by device."""
+    """Return (device, milli) for each device that a task uses, sorted by device."""
     found = [(int(name[len(DEVICE) :]), units) for name, units in needs.more if name.startswith(DEVICE)]
     return tuple(sorted(found))
 
@@ -89,7 +89,8 @@ def _sum(many: Ints) -> Ints:
 
 
 def tightest(free: list[int], needs: Needs) -> int:
-    """The devices that a replica fills up most, the first of equal ones, as a bit mask. 0 if it does not fit."""
+    """Choose the devices that a replica fills up most, and return them as a bit mask, or 0 if the replica does not fit.
+    Ties go to the first device."""
     fitting = sorted([(milli, device) for device, milli in enumerate(free) if milli >= needs.gpu_milli])
     if len(fitting) < needs.gpus:
         return 0
@@ -122,7 +123,8 @@ def taken_by(nodes: Ints, masks: Ints, milli: int, shape: tuple[int, ...]) -> In
 
 
 def are_sound(devices: Devices, needs: Needs, nodes: Ints, masks: Ints) -> Mask:
-    """Check each selection: it must have the requested number of devices, which the node has, of a suitable model."""
+    """Check each selection of devices: it must have the requested number, and they must exist on the node and be of a
+    suitable model."""
     number = np.zeros(masks.size, dtype=np.int64)
     for device in range(MAX_DEVICES):
         number += masks >> device & 1

@@ -19,7 +19,7 @@ class HistoryTable:
         self.sections: dict[str, list[HistoryEntry]] = saved.sections if saved else {name: [] for name in MAX_ENTRIES}
         self.problems: dict[str, ProblemChange] = {problem.key: problem for problem in saved.problems} if saved else {}
         self._dated_index = 0
-        """Entries up to this one are known to have a time. Only shortens the search for the others."""
+        """Entries up to this log index are known to have a time. This only shortens the search for undated entries."""
 
     def add_entry(self, section: str, entry: HistoryEntry) -> None:
         entries = self.sections[section]

@@ -1,4 +1,4 @@
-"""Lets deployments and rollbacks keep the settings (`specs/kept_settings.py`) of the services that they change."""
+"""Carries the kept settings of services (`specs/kept_settings.py`) over when they are deployed or rolled back."""
 
 from __future__ import annotations
 

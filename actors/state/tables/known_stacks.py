@@ -23,7 +23,8 @@ class StackTables(Protocol):
 
 
 def recall_stack(tables: StackTables, stack: str) -> KnownStack:
-    """Include the removed services, so that `down` and `up` drop no guard."""
+    """Collect what is known about a stack. Removed services are included, so that `down` followed by `up` drops no
+    guard."""
     services = [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
     known = KnownStack(
         networking=tables.networking.get(stack),
@@ -35,7 +36,7 @@ def recall_stack(tables: StackTables, stack: str) -> KnownStack:
 
 
 def adopt_takeovers(tables: StackTables) -> None:
-    """Give the stacks that were taken over under rules 17 their records. No spec changes."""
+    """Create the networking records of the stacks that were taken over under rules 17. Their specs stay unchanged."""
     stacks = {service.stack for service in tables.services if service.spec.placement.taken_over}
     stacks |= {kept.stack for kept in tables.removed.values() if kept.definition.spec.placement.taken_over}
     for stack in sorted(stacks - {""}):

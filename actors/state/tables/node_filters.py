@@ -33,13 +33,14 @@ def places_left(volume_table: VolumeTable, spec: ServiceSpec, fits: Ints, held: 
 
 
 def _held_volumes(spec: ServiceSpec) -> tuple[str, ...]:
-    """The volumes at whose place all replicas run. Members of a database have places of their own."""
+    """Return the volumes whose location determines where all replicas run. There are none for a database with standbys,
+    whose members are placed individually."""
     return () if spec.standbys else volumes_in(spec.placement)
 
 
 def within_limit(placement: Placement, most: Ints, held: Callable[[], Ints]) -> Ints:
-    """int64[nodes]: at most `most` more replicas for each node, within `max_replicas_per_node`. `held` counts those
-    that each has."""
+    """int64[nodes]: how many more replicas each node may take, limited by `most` and by `max_replicas_per_node`. `held`
+    counts the replicas that each node already has."""
     limit = placement.max_replicas_per_node
     return np.minimum(most, np.maximum(limit - held(), 0)) if limit else most
 
@@ -66,8 +67,8 @@ class NodeFilters:
         """The number of nodes that can take the replica."""
 
     def counts(self, *, is_recorded: bool = False) -> dict[Filter, int]:
-        """The number of the other nodes for each filter. is_recorded: the filters are the same in all versions, of
-        which earlier ones did not name constraints."""
+        """Count the nodes that each filter excludes. With `is_recorded`, all constraints count as one filter, so that
+        the result is the same in all versions: earlier versions did not name individual constraints."""
         counts: dict[Filter, int] = {}
         for failed, nodes in self._failed:
             failed = Filter("constraints") if is_recorded and failed.kind == "constraint" else failed

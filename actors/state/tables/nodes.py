@@ -18,7 +18,8 @@ from . import gpus
 RUNTIMES = "runtimes"
 HOST = "host"
 ENGINE = "engine"
-"""None of them is a valid attribute in a constraint, because those contain a dot."""
+"""Internal attributes of nodes. Constraints cannot refer to them, because the attributes in constraints contain a
+dot."""
 
 
 class Room:
@@ -36,7 +37,7 @@ class Room:
         return np.where(self.open, self._free[0], 0)
 
     def fits(self, needs: Needs, also: Mask | None = None) -> Ints:
-        """int64[nodes]: how many replicas with these needs have room, on open nodes and on these."""
+        """int64[nodes]: how many replicas with these needs have room, on open nodes and on those in `also`."""
         most = self._free[0] // needs.slots
         for name, units in needs.more:
             free = self._free[self._names.index(name)] if name in self._names else where_unset(name)
@@ -138,7 +139,7 @@ class NodeTable:
             self._device_resources(record)
 
     def _summarize(self) -> None:
-        """The leader asks for these in every round."""
+        """Cache `has_draining` and `has_real`, which the leader reads in every round."""
         self.has_draining = bool(self.draining.any())
         self.has_real = bool(self.is_real.any())
 
@@ -231,7 +232,7 @@ class NodeTable:
     # changes
 
     def touch(self, numbers: list[int], index: int) -> None:
-        """The assignments of these nodes have changed with this log entry."""
+        """Record that the assignments of these nodes have changed with the log entry at `index`."""
         self.versions[np.array(numbers, dtype=np.int64)] = index
 
     def add(self, record: NodeRecord, index: int) -> None:
@@ -256,7 +257,7 @@ class NodeTable:
         self._forget_attributes()
 
     def remove(self, number: int) -> None:
-        """Keep only the name, for calls that refer to it."""
+        """Mark a node as removed. Its record stays only for its name, which calls may refer to."""
         record = self.records[number]
         del self._numbers[record.name]
         self._addresses.pop((record.host, record.port), None)
@@ -339,11 +340,11 @@ class NodeTable:
         return units
 
     def declared_resources(self) -> tuple[str, ...]:
-        """The resources without single devices, which follow from the number of GPUs."""
+        """List the resources except for individual devices, which follow from the number of GPUs."""
         return tuple([name for name in self.resources if not name.startswith(gpus.DEVICE)])
 
     def overdrawn(self) -> list[tuple[str, str]]:
-        """(node, resource) if more is in use than exists, which would be a bug."""
+        """List each (node, resource) of which more is in use than exists. Any result indicates a bug."""
         rows, nodes = np.nonzero(self._used > self._capacity)
         return [
             (self.records[node].name, self.resources[row])
@@ -397,7 +398,7 @@ class NodeTable:
         return self._attributes[name]
 
     def having(self, attribute: str, applies: Callable[[str], bool]) -> Mask:
-        """The nodes for whose value of this attribute a function is true."""
+        """Select the nodes for which `applies` accepts the value of this attribute."""
         codes, values = self.attribute(attribute)
         return np.array([applies(value) for value in values], dtype=bool)[codes]
 

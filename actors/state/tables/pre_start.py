@@ -25,6 +25,6 @@ def stops_for_steps(service: Service, services: ServiceTable) -> bool:
 
 
 def takes_turns(service: Service, services: ServiceTable) -> bool:
-    """Check for a step, or a service that stops for its steps. Unlike other services, these start no replica of their
-    previous version while an update waits for a job."""
+    """Check whether a service is a step, or stops for its own steps. Unlike other services, these start no replica of
+    their previous version while an update waits for a job."""
     return bool(service.spec.pre_start_of) or stops_for_steps(service, services)

@@ -1,4 +1,5 @@
-"""The releases of all stacks. A service outside of a stack has its own, which have the numbers of its versions."""
+"""The releases of all stacks. A service outside of a stack has its own releases, which are numbered like its
+versions."""
 
 from __future__ import annotations
 
@@ -28,9 +29,11 @@ class ReleaseHistory:
         self.releases: list[Release] = []
         self.versions: dict[str, tuple[Version, ...]] = {}
         self.last_change = Origin()
-        """An image that a host finds later belongs to this change, even if it made no release at first."""
+        """The origin of the last change. An image that a host finds later belongs to this change, even if the change
+        created no release at first."""
         self.backup_within_s = 0.0
-        """The time that the last deployment has allowed for backups, also before such an image."""
+        """The time that the last deployment has allowed for backups. It also applies to backups before an image that is
+        found later."""
 
     def find_release(self, number: int) -> Release | None:
         return next((release for release in self.releases if release.number == number), None)
@@ -79,7 +82,8 @@ class ReleaseHistory:
 
 
 class ReleaseTable:
-    """A service outside of a stack only gets an entry when it changes or crashes, so service calls pay nothing."""
+    """The release histories, by subject. A service outside of a stack only gets an entry when it changes or crashes, so
+    service calls cost nothing extra."""
 
     def __init__(self, saved: Sequence[SavedReleases] = ()) -> None:
         self.histories = {entry.subject: _load_history(entry) for entry in saved}

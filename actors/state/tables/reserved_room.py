@@ -19,7 +19,7 @@ from .tasks import A_SERVICE
 
 
 class Returning:
-    """What all services keep at one time."""
+    """The room that all services currently reserve for their restarting replicas."""
 
     def __init__(self, services: ServiceTable, table: NodeTable, held: Callable[[Service], Ints]) -> None:
         """`held` counts a service's replicas, as int64[nodes]."""
@@ -43,10 +43,11 @@ class Returning:
         ]
         cells = np.array(numbers, dtype=np.int64)[self._of] * nodes + self._where
         self._kept = np.bincount(cells, minlength=len(self._kinds) * nodes).reshape(len(self._kinds), nodes)
-        """int64[kinds, nodes]: how many wait there."""
+        """int64[kinds, nodes]: the number of waiting replicas of each kind on each node."""
 
     def take(self, room: Room, service: str, priority: int, needs: Needs) -> list[tuple[Needs, Ints]]:
-        """Subtract what others keep from this service. Returns what was subtracted."""
+        """Subtract from `room` what is reserved for other replicas and unavailable to this service. Return what was
+        subtracted."""
         taken = []
         own = self._kinds.get((priority, _without_devices(needs))) if service in self._places else None
         for (other, kind), number in self._kinds.items():

@@ -1,4 +1,4 @@
-"""What a node refused before it restarted is tried again at once, because a setting may allow it now."""
+"""Retries the replicas that a node refused as soon as it restarts, because its settings may allow them now."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def try_again(tables: ClusterTables, nodes: list[int]) -> None:
 
 
 def _refused(service: Service, nodes: list[int] | None = None) -> list[int]:
-    """The slots without a replica whose last one was refused, by any node or one of these."""
+    """List the idle slots whose last replica was refused by one of `nodes`, or by any node if `nodes` is None."""
     slots = [past.slot for past in exit_history.rejected(service.history) if nodes is None or past.node in nodes]
     refused: list[int] = restarts.slots_of(service.restarts, *restarts.IDLE, among=slots).tolist()
     return refused

@@ -15,8 +15,8 @@ from ..values.number_runs import Ints, Mask
 
 NEVER_MS = 1 << 62
 SLOT, ATTEMPTS, SINCE, READY, KIND = range(5)
-"""slot; restarts in this window; the start of the window, and the time of the next restart, in ms on the cluster
-clock."""
+"""The columns: the slot, the number of restarts in this window, the start of the window, the time of the next restart,
+and the kind. Times are in ms on the cluster clock."""
 RUNS, WAITS, GIVEN_UP, COMPLETED = range(4)
 """RUNS: the number of attempts is still relevant. WAITS: the slot restarts at its time. The others never restart."""
 IDLE = (WAITS, GIVEN_UP, COMPLETED)
@@ -29,7 +29,8 @@ def rows_of(data: bytes) -> Ints:
 
 
 def count(data: bytes) -> int:
-    """How many of these ends were followed by a restart, or will be. The last end of the other slots was final."""
+    """Count the restarts that have happened or are pending. The last exit of a slot that will not restart is not
+    counted."""
     if not data:
         return 0
     rows = rows_of(data)
@@ -67,7 +68,8 @@ def slots_of(data: bytes, *kinds: int, among: Ints | list[int] | None = None) ->
 def ended(
     data: bytes, slots: Ints, succeeded: Mask, ran_ms: Ints, policy: RestartPolicy, is_job: bool, now_ms: int
 ) -> bytes:
-    """The rows after tasks in these slots have ended, successfully or not, each after running for this long."""
+    """Return the updated rows after tasks in these slots have ended, successfully or not, each after running for
+    `ran_ms`."""
     order = np.argsort(slots, kind="stable")
     slots, succeeded, ran_ms = slots[order], succeeded[order], ran_ms[order]
     known = rows_of(data)
@@ -102,11 +104,11 @@ def ended_in_window(
     is_job: bool,
     now_ms: int,
 ) -> tuple[bytes, bytes]:
-    """(rows, recent restarts) after tasks in these slots have ended, successfully or not, each after running for this
-    long.
+    """Return the updated rows and recent restarts after tasks in these slots have ended, successfully or not, each
+    after running for `ran_ms`.
 
-    For `window_s`, only the time counts during which a replica of the slot was running, so no delay is longer than
-    the window. forgives_s: after running for this long, earlier restarts no longer count for `max_attempts`; 0 =
+    Only the time during which a replica of the slot was running counts towards `window_s`, so a delay cannot outlast
+    the window. Once a replica has run for `forgives_s`, earlier restarts no longer count towards `max_attempts`; 0 =
     never.
     """
     order = np.argsort(slots, kind="stable")
@@ -186,14 +188,15 @@ def started(data: bytes, slots: Ints) -> bytes:
 
 
 def waiting(data: bytes, now_ms: int) -> Ints:
-    """The rows of slots that wait for a time."""
+    """Return the rows of the slots whose restart is not due yet."""
     rows = rows_of(data)
     found: Ints = rows[(rows[:, KIND] == WAITS) & (rows[:, READY] > now_ms)]
     return found
 
 
 class Delay(NamedTuple):
-    """How many slots wait for a time, the earliest of these times, and the most attempts of any of them."""
+    """The number of slots that wait for a delayed restart, the time of the earliest restart, and the highest number of
+    attempts among them."""
 
     slots: int
     next_ms: int
@@ -207,7 +210,7 @@ def delay(data: bytes, now_ms: int) -> Delay | None:
 
 
 def retried(data: bytes, now_ms: int) -> bytes:
-    """The rows if all slots that wait for a time restart now."""
+    """Return the rows with all delayed restarts due now."""
     rows = rows_of(data)
     later = (rows[:, KIND] == WAITS) & (rows[:, READY] > now_ms)
     if not later.any():
@@ -218,19 +221,19 @@ def retried(data: bytes, now_ms: int) -> bytes:
 
 
 def revived(data: bytes, now_ms: int, kind: int = GIVEN_UP) -> bytes:
-    """The rows if the slots of this kind restart now, with all of their attempts."""
+    """Return the rows with the slots of this kind due to restart now, and their attempts reset."""
     rows = rows_of(data).copy()
     rows[rows[:, KIND] == kind, ATTEMPTS:] = 0, now_ms, now_ms, WAITS
     return _packed(rows)
 
 
 def any_due(data: bytes, after_ms: int, now_ms: int) -> bool:
-    """Whether the time of a slot is between these two."""
+    """Check whether any slot's restart became due between `after_ms` and `now_ms`."""
     return bool((waiting(data, after_ms)[:, READY] <= now_ms).any())
 
 
 def trimmed(data: bytes, most: int) -> bytes:
-    """The rows without the highest slots that are not running, so that at most this many of those remain."""
+    """Return the rows with at most `most` slots that are not running. The highest such slots are dropped."""
     rows = rows_of(data)
     idle = np.flatnonzero(rows[:, KIND] != RUNS)
     return data if idle.size <= most else _packed(np.delete(rows, idle[max(most, 0) :], axis=0))

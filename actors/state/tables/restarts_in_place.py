@@ -14,7 +14,8 @@ from .services import EARLIER_KEPT, Service
 
 
 def keep_containers(service: Service, template_before: int) -> None:
-    """Let the restart that has just begun use the existing containers, if these stop first anyway."""
+    """Let the restart that has just begun reuse the existing containers, if the service stops its replicas first
+    anyway."""
     spec = service.spec
     if not service.like_compose or spec.is_job or spec.standbys:
         return
@@ -25,7 +26,7 @@ def keep_containers(service: Service, template_before: int) -> None:
 
 
 def is_restarting_in_place(service: Service) -> bool:
-    """Check whether such a restart, or its rollback, has not completed."""
+    """Check whether a restart in place, or its rollback, is still in progress."""
     update = service.update
     return service.template in service.restarted_templates and update is not None and update.completed_ms is None
 
@@ -37,7 +38,7 @@ def list_restarted_templates(tables: ClusterTables) -> tuple[tuple[str, tuple[in
 
 
 def list_unplaced_slots(tables: ClusterTables, node: int) -> tuple[KeptSlot, ...]:
-    """List the slots of these services that have no task at the moment, and whose data the node has."""
+    """List the slots of services restarting in place that currently have no task, and whose data is on this node."""
     return tuple(
         [
             (service.name, slot, service.template)

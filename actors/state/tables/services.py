@@ -72,9 +72,9 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     stack: str = ""
     """The stack with which it was deployed. Empty if it was created separately."""
     stack_index: int = 0
-    """The log index at which another service has left that stack."""
+    """The log index at which another service left the same stack."""
     keeps_on_nodes: bool = False
-    """Whether a PutService made or changed it; holds its place in the format of snapshots."""
+    """Whether a PutService created or changed the service. The field remains to preserve the format of snapshots."""
     templates: tuple[tuple[int, ServiceSpec], ...] = ()
     """(version, `specs.template_of`) of tasks whose template differs from the current one; see `template_at`."""
     images: tuple[tuple[int, str], ...] = ()
@@ -84,7 +84,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """Restarts that count for `restart.max_attempts` (`restarts.recent_of`)."""
     lookup: Lookup | None = None
     pulls: int = 0
-    """The version whose image is pulled although its name exists on the machine."""
+    """The version whose image is pulled even if the machine already has an image with that name."""
     simulated_until: int = 0
     """Replicas of templates up to this version stay simulated, because they are from a simulation
     (`state/simulation/stay_simulated.py`)."""
@@ -95,7 +95,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     dates: tuple[tuple[int, int], ...] = ()
     """(version, `PutService.at_ms`) of the current spec and of earlier ones, if they are known."""
     authors: tuple[tuple[int, str], ...] = ()
-    """(version, `Authored.author`) of the same."""
+    """(version, `Authored.author`) of the current spec and of earlier ones."""
     began_ms: int | None = None
     """When a service for a single command was created, on the cluster clock (`state/services/temporary.py`)."""
     with_directories: bool = False
@@ -123,22 +123,23 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     is_joined: bool = False
     """Whether another service of its stack runs in its network or another of its namespaces."""
     rerun: Literal["", "due", "begun"] = ""
-    """The data of this job has gone back to before its last run (`state/volumes/undone_jobs.py`). due: it runs again
-    with the next deployment. begun: the services that depend on it wait until it has."""
+    """Set if this job's data has been reverted to before its last run (`state/volumes/undone_jobs.py`). due: the job
+    runs again with the next deployment. begun: the services that depend on the job wait until it has completed."""
     attempt: int = 0
-    """Counts the deployments that have tried again (`state/services/retries.py`)."""
+    """The number of deployments that have retried the service (`state/services/retries.py`)."""
     shown_notes: tuple[str, ...] = ()
     """See `RecordNotes`. Only the first service of a stack has them."""
     unproven: tuple[int, ...] = ()
-    """The current or previous template, if it has yet to serve (`state/services/served.py`)."""
+    """The current and previous templates, as far as they have not served yet (`state/services/served.py`)."""
     may_fail: bool = False
-    """Whether a rollback of its stack has restored this job. An old migration may refuse the newer schema."""
+    """Whether this job is allowed to fail because a rollback of its stack has restored it: an old migration may refuse
+    the newer schema."""
     volume_paths: tuple[str, ...] = ()
-    """With `has_volumes`: where its image declares them, once a host has reported that."""
+    """The paths at which the image declares volumes, if `has_volumes` is set and a host has reported them."""
     kept_image: tuple[int, str] = (0, "")
     """A version, and the image that a host has to pin for it (`state/services/kept_images.py`)."""
     brought_images: tuple[tuple[str, str], ...] = ()
-    """(name, pinned image) in the order in which users have brought them. Rollbacks do not count."""
+    """(name, pinned image) of the images that users have deployed, in that order. Rollbacks do not count."""
     deployed_ms: int = 0
     """The `at_ms` of its last deployment, even if that has changed nothing."""
     restarted_templates: tuple[int, ...] = ()
@@ -147,7 +148,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """The template that an update has last started, or 0 if none has (`state/tables/version_that_ran.py`)."""
     memory_kills: tuple[MemoryKill, ...] = ()
     recorded_replacement: Replacement | None = None
-    """What the leader has decided. None while older rules hold for the service."""
+    """The replacement policy that the leader has decided. None while older rules apply to the service."""
     departure: Departure | None = None
     """Set if the service has left the file of its stack (`state/releases/departure_choice.py`)."""
     awaits_backup: bool = False
@@ -156,9 +157,11 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """A template, and the ports of domains on which its replicas have listened
     (`state/services/starts/evidence.py`)."""
     is_first_start: bool = False
-    """Whether no replica has listened since it was created, or got a new volume. It only matters for databases."""
+    """Whether no replica has listened since the service was created or got a new volume. This only matters for
+    databases."""
     first_start_failure: int = 0
-    """The log entry in which such a database has last exited. 0 if it has not since its last deployment."""
+    """The log entry in which a database last exited during its first start, or 0 if that has not happened since its
+    last deployment."""
     has_inferred_restart: bool = False
     """Whether its restart policy is not from its Compose file."""
 
@@ -168,7 +171,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         self.__dict__.clear()
 
     def remember(self, view: object) -> None:
-        """Store a value until the service changes. It is no part of the state."""
+        """Cache a value until the service changes. The value is not part of the state."""
         self.__dict__["view"] = view
 
     @property
@@ -234,7 +237,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         return self.is_placed_with(0)
 
     def is_placed_with(self, staying: int) -> bool:
-        """The service `is_placed`, apart from this many replicas that stay with their data on draining nodes."""
+        """Check whether the service `is_placed`, ignoring the `staying` replicas that remain with their data on
+        draining nodes."""
         # A task of a global service waits for its node to return, because no other node can replace it.
         lost = 0 if self.spec.is_global else self.lost
         # A slot that waits for its restart only counts as missing if too few are running, because others may have
@@ -284,7 +288,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         return self.may_fail and restarts.has_failures(self.restarts)
 
     def set_restarts(self, rows: bytes) -> None:
-        """The results of slots whose tasks have ended."""
+        """Store the restart rows of the slots whose tasks have ended, and update the counts that derive from them."""
         self.restarts = rows
         if not rows:
             self.recent = b""
@@ -293,8 +297,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             self.rerun = ""
 
     def become(self, spec: ServiceSpec, index: int, *, keeps_template: bool = False, scales: bool = False) -> None:
-        """Set another spec as the next version. The previous one is stored, unless a service call changes only the
-        number of replicas. `scales`: the user sets the number, even if the spec already contained it."""
+        """Make `spec` the next version. The previous spec is stored, unless a service call changes only the number of
+        replicas. `scales` means that the user sets the number explicitly, even if the spec already contained it."""
         if self.version and not keeps_template:
             self.earlier = (*self.earlier, (self.version, self.spec))[-EARLIER_KEPT:]
         # The current run of a cron service keeps its template. The next run uses the new spec.
@@ -363,7 +367,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
         return template
 
     def remember_template(self) -> None:
-        """Must be called before the template or the spec changes, because tasks may still use the old one."""
+        """Store the current template, which tasks may still use. Call this before the template or the spec changes."""
         if self.template not in dict(self.templates):
             self.templates = (*self.templates, (self.template, template_of(self.spec)))
 
@@ -393,7 +397,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
             self.set_restarts(restarts.trimmed(self.restarts, replicas - running))
 
     def _begin_anew(self, spec: ServiceSpec) -> None:
-        """Restart the times that count from the last change of the spec."""
+        """Reset the timers that count from the last change of the spec."""
         if spec.simulate.demand != self.spec.simulate.demand:
             self.demand_ms = None
         if spec.autoscale is None:
@@ -476,8 +480,9 @@ def version_of_stack(services: Iterable[Service]) -> int:
 
 
 def _as_claimant(service: Service) -> Claimant:
-    """Rank a leaving service above the members of its stack until it hands over. Of several, the first one to leave
-    belongs to the last release that has worked."""
+    """Rank a service for the domains and ports that it shares. A leaving service ranks above the members of its stack
+    until it hands over. Among leaving services, the first to leave ranks highest, because it belongs to the last
+    release that worked."""
     departure = service.departure
     if departure is None:
         return Claimant(service.name, service.spec, rank=(0, 0), is_leaving=False)
@@ -499,17 +504,17 @@ class ServiceTable:
         self._watched: dict[int, None] = {}
         self._publishing: dict[int, ServiceSpec] = {}
         self._claims: tuple[PortClaim, ...] | None = ()
-        """None after one of these specs has changed."""
+        """The cached result of `port_claims`. None after a spec in `_publishing` has changed."""
         self._with_domains: dict[int, ServiceSpec] = {}
         """Services that have domains, with the spec that was the last to be considered."""
         self._sites: tuple[Site, ...] | None = ()
-        """None after one of these specs has changed."""
+        """The cached result of `sites`. None after a spec in `_with_domains` has changed."""
         self._limited: dict[int, None] = {}
         self._restarting: dict[int, None] = {}
         self._departing: dict[int, None] = {}
         self._replaced_jobs: dict[int, None] = {}
         self.returning: Returning | None = None
-        """What `ClusterTables.returning` has calculated, until one of these services changes."""
+        """The cached result of `ClusterTables.returning`. It is cleared when a service that it depends on changes."""
         self.undecided = UndecidedServices()
         for service in services:
             self.settle(service)
@@ -564,8 +569,8 @@ class ServiceTable:
             self._sites = None
 
     def has_leaving(self) -> bool:
-        """Whether a removed service still has tasks. This is asked after each command, and a property would take
-        several times as long."""
+        """Check whether a removed service still has tasks. This is a method because it is called after each command,
+        and a property would take several times as long."""
         return bool(self._leaving)
 
     def leaving(self) -> tuple[int, ...]:
@@ -614,7 +619,8 @@ class ServiceTable:
         return [self.all[number] for number in sorted(self._departing)] if self._departing else []
 
     def withheld_ports(self) -> tuple[tuple[str, HostPort], ...]:
-        """The proxied ports whose clients a leaving service or its successor gets instead."""
+        """The proxied ports that services do not serve, because a leaving service or its successor gets their
+        clients."""
         if not self._departing:
             return ()
         stacks = [service.stack for service in self.departing()]
@@ -630,7 +636,7 @@ class ServiceTable:
 
     @property
     def is_watched(self) -> bool:
-        """Whether there is any of the following five kinds."""
+        """Whether any service has a simulated load, autoscaling, a schedule, backups, copies or standbys."""
         return bool(self._watched)
 
     def loaded(self) -> list[Service]:
@@ -673,7 +679,7 @@ class ServiceTable:
         return [self.all[number] for number in sorted(self._watched)] if self._watched else []
 
     def settle(self, service: Service) -> None:
-        """Must be called after each change to the counts of a service."""
+        """Update the table's lists of services. Call this after each change to the counts of a service."""
         spec = service.spec
         if not service.is_removed:
             self.undecided.waiting[service.number] = None

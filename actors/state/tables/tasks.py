@@ -55,12 +55,12 @@ COLUMNS: tuple[tuple[str, str], ...] = (
 BLOCK_ROWS = 1 << 17
 HOLE = -1
 SPARE_ROWS = 1024
-"""The number of holes that are not worth compacting, and the number of rows for which the smallest table with a task
-has room."""
+"""Up to this many holes are not worth compacting. This is also the smallest capacity, in rows, of a table with any
+task."""
 FEW_TASKS = 1 << 16
 """Up to this number, examining all tasks is faster than looking up the tasks of several nodes."""
 A_SERVICE = 1 << 32
-"""The distance between services in numbers that combine a service and a slot."""
+"""The factor that combines a service and a slot into one number: `service * A_SERVICE + slot`."""
 
 
 class Task(NamedTuple):
@@ -103,8 +103,8 @@ class Tasks:
         return len(self.rows)
 
     def __iter__(self) -> Iterator[Task]:
-        """Yield the tasks one by one, which takes a microsecond each. The methods below also suit services with a
-        million replicas."""
+        """Yield the tasks one by one, which takes a microsecond each. For services with a million replicas, use the
+        methods below instead."""
         columns = [self._table._data[name][self.rows].tolist() for name, _ in COLUMNS]
         return map(Task._make, zip(*columns, strict=True))
 
@@ -179,8 +179,8 @@ class Tasks:
         return self[are_among(self.slots, np.asarray(slots))] if self.rows.size else self
 
     def in_slots_of(self, others: Tasks, same: Mapping[int, int]) -> Tasks:
-        """The tasks that share their service and slot with one of the `others`. `same` maps services that count as
-        another."""
+        """Select the tasks that share their service and slot with one of the `others`. `same` maps a service's number
+        to that of the service it counts as."""
         return self[are_among(self.places(same), others.places(same))] if others else NO_TASKS
 
     def missing_in(self, updates: Ints) -> Tasks:
@@ -204,7 +204,7 @@ class Tasks:
         return self[self._table.slot[self.rows].argsort(kind="stable")] if self.rows.size > 1 else self
 
     def by_node_weight(self, weights: Mapping[int, int]) -> Tasks:
-        """Put those on the nodes with the highest weights first. Nodes without one come last."""
+        """Sort the tasks by the weight of their nodes, highest first. Tasks on nodes without a weight come last."""
         return self[np.argsort([-weights.get(node, 0) for node in self.nodes.tolist()], kind="stable")]
 
     def running_last(self) -> Tasks:
@@ -213,7 +213,7 @@ class Tasks:
     # summaries
 
     def node_numbers(self) -> list[int]:
-        """Each once, in ascending order, as in the next three methods."""
+        """List the distinct node numbers in ascending order. The next three methods do the same for their columns."""
         return self._distinct(self._table.node)
 
     def service_numbers(self) -> list[int]:
@@ -338,7 +338,8 @@ class Tasks:
         return self._column(self._table.desired)
 
     def places(self, same: Mapping[int, int]) -> Ints:
-        """A number for the service and the slot of each task. same: services that count as another one."""
+        """Return a number for each task that identifies its service and slot. `same` maps a service's number to that of
+        the service it counts as."""
         services = self.services
         for number, other in same.items():
             services[services == number] = other
@@ -349,11 +350,11 @@ class Tasks:
 
 
 class Index:
-    """Finds the rows with a key (the number of a service or node), in a sorted list of most rows and a list of recent
-    ones.
+    """Finds the rows with a given key (the number of a service or node), using one sorted list for most rows and
+    another for recent rows.
 
-    Sorting again for each plan would cost as much as the whole table. New rows are therefore collected in `recent`
-    until they are a sixteenth of all, and the newest thousand are searched.
+    Sorting again for each plan would take time proportional to the whole table. New rows are therefore collected in
+    `recent` until they make up a sixteenth of all rows, and the newest thousand are searched linearly.
     """
 
     def __init__(self) -> None:
@@ -502,7 +503,7 @@ class TaskTable:
         self._cut_views()
 
     def all(self) -> Tasks:
-        """Ordered by ID, as are the results of the following methods unless they say otherwise."""
+        """Return all tasks, ordered by ID. The following methods use the same order unless they say otherwise."""
         return Tasks(self, (self.service != HOLE).nonzero()[0])
 
     def leaving(self) -> Tasks:
@@ -535,14 +536,14 @@ class TaskTable:
         return Tasks(self, np.concatenate([_no_rows(), *[self.of_service(number).rows for number in numbers]]))
 
     def in_runs(self, runs: Ints) -> Tasks:
-        """The tasks in runs (first task ID, count), in the order of these."""
+        """Select the tasks in these runs of (first task ID, count), in the order of the runs."""
         return self._existing(expand(*self.between(runs[:, 0], runs[:, 1])))
 
     def _existing(self, rows: Rows) -> Tasks:
         return Tasks(self, rows[self.service[rows] != HOLE])
 
     def desired_by_state(self, nodes: Mask) -> list[int]:
-        """The number of tasks that should run on these nodes, at the index of each state. A million take 8 ms."""
+        """Count the tasks that should run on these nodes, in a list indexed by state. A million tasks take 8 ms."""
         is_counted = (self.service != HOLE) & (self.desired == RUNNING) & nodes[self.node]
         counts: list[int] = np.bincount(self.state[is_counted], minlength=RUNNING + 1).tolist()
         return counts
@@ -558,7 +559,8 @@ class TaskTable:
         return news
 
     def between(self, first: Ints, count: Ints) -> tuple[Ints, Ints]:
-        """(first row, number of rows) of the ranges of IDs, without IDs that no longer exist, but including holes."""
+        """Convert ranges of task IDs to (first row, number of rows). The result omits IDs that no longer exist, but
+        includes holes."""
         low = self.id.searchsorted(first)
         return low, self.id.searchsorted(first + count) - low
 

@@ -1,6 +1,7 @@
-"""Tracks for which services the leader has to decide again how they are replaced, so that it need not examine all.
+"""Tracks the services whose replacement policy the leader has to decide again, so that it need not examine all
+services.
 
-This is a cache, and no part of the replicated state. After a restart, it lists every service.
+This is a cache, and not part of the replicated state. After a restart, it lists every service.
 """
 
 from __future__ import annotations
@@ -12,8 +13,8 @@ Facts = tuple[object, ...]
 
 
 class UndecidedServices:
-    """The services whose replacement the leader has yet to decide. Any change adds a service's number to `waiting`,
-    where it stays until the log has the right decision."""
+    """The services whose replacement policy the leader still has to decide. Any change adds a service's number to
+    `waiting`, where it stays until the log contains the right decision."""
 
     def __init__(self) -> None:
         self.waiting: dict[int, None] = {}
@@ -21,7 +22,8 @@ class UndecidedServices:
         """By number: the facts for which the recorded decision was right."""
 
     def take(self, limit: int, list_facts: Callable[[int], Facts]) -> list[int]:
-        """Return some services whose facts have changed. Most only have other tasks, and are dropped."""
+        """Return up to `limit` waiting services whose facts have changed. In most waiting services only the tasks have
+        changed, and these are dropped from `waiting`."""
         changed, unchanged = [], []
         for number in self.waiting:
             if self._confirmed.get(number) == list_facts(number):

@@ -40,7 +40,7 @@ class UnreportedEvents:
             self.floor = self._kept.popleft().index
 
     def told(self, index: int) -> None:
-        """Everything up to this entry was reported."""
+        """Discard the events up to this log entry, which have been reported."""
         kept = self._kept
         while kept and kept[0].index <= index:
             self.floor = kept.popleft().index

@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from .cluster_tables import ClusterTables
 
 BY_STEP = -1
-"""As `Service.last_started`: a `pre_start` step has opened the data, and no replica has started since."""
+"""A special value of `Service.last_started`: a `pre_start` step has opened the data, and no replica has started
+since."""
 
 
 def is_update_held(tables: ClusterTables, service: Service) -> bool:
@@ -88,7 +89,8 @@ def _is_data_taken_over(tables: ClusterTables, service: Service, previous: int) 
 
 
 def _was_overtaken_while_running(service: Service, version: int) -> bool:
-    """Check whether a version was only denied the end of its monitoring, by the update that is unfinished now."""
+    """Check whether a version was running, and only missed the end of its monitoring period because the current,
+    unfinished update began."""
     if service.update is None or version == service.template or version not in older_templates(service):
         return False
     ends = exit_history.rows_of(service.history)
@@ -111,8 +113,8 @@ def has_ended_for_good(service: Service, version: int) -> bool:
 
 
 def as_placed(tables: ClusterTables, service: Service) -> Service:
-    """Return the service by which additional replicas are placed. That is a copy if they have an older version, which
-    needs other volumes, ports or resources."""
+    """Return the service whose spec determines where additional replicas are placed. This is a modified copy if they
+    have an older version that needs other volumes, ports or resources."""
     if not is_decided_here(tables, service) or not _is_untouched(tables, service):
         return service
     version = choose_version(tables, service)
@@ -132,8 +134,8 @@ def _spec_of(service: Service, version: int) -> ServiceSpec:
 
 
 def _is_untouched(tables: ClusterTables, service: Service) -> bool:
-    """Check that a paused update has given no slot to its version permanently, so that all starts have the older
-    one."""
+    """Check that no slot has permanently switched to the version of a paused update, so that all new replicas get the
+    older version."""
     if not service.is_paused:
         return True
     if tables.replicas_of(service).of_version(service.template):
@@ -163,7 +165,8 @@ def _record_step(tables: ClusterTables, step: Service) -> None:
 
 
 def adopt_starts(tables: ClusterTables) -> None:
-    """Older rules have not recorded starts. Unless older replicas remain, assume that the new version has begun."""
+    """Estimate `last_started` for unfinished updates, because older rules did not record it. Unless older replicas
+    remain, assume that the new version has started."""
     for service in tables.services:
         if service.update is None or service.update.completed_ms is not None:
             continue

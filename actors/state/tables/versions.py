@@ -1,6 +1,6 @@
-"""Turns the parallel tuples of a `Service` into values: its numbered specs, with their images, dates and authors.
+"""Converts the parallel tuples of a `Service` into values: its numbered specs, with their images, dates and authors.
 
-Every change of a service has such a number, also a restart. `--to-version` selects by them.
+Every change to a service gets a new number, even a restart. `--to-version` refers to these numbers.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def previous_template(service: Service) -> int:
 
 
 def is_unproven(service: Service, template: int | None = None) -> bool:
-    """Check whether a template, by default the current one, has yet to serve."""
+    """Check whether a template, by default the current one, has not served yet."""
     return (service.template if template is None else template) in service.unproven
 
 
@@ -79,7 +79,7 @@ def set_image(service: Service, image: str) -> None:
 
 
 def capture_version(service: Service, release: int) -> Version:
-    """Describe what a service has now, as a version that has yet to work."""
+    """Capture the current state of a service as a version that is not yet known to work."""
     return Version(
         id=0,
         release=release,

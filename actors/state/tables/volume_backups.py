@@ -13,11 +13,11 @@ from ..values.volume_backups import EMPTY, AnonymousPath, BackupJobKind, Snapsho
 
 
 class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """Something that an engine is doing with the backups of a volume.
+    """A backup, restore or other job that an engine is running for a volume.
 
-    id: the log entry that requested it. snapshot, node, is_automatic: for a restore, what is restored, the node that
-    was named, and whether a loss was the reason. step: of a backup with `before`, whether that command is running, or
-    has run. accepts_loss: a restore does not back up the present data.
+    id: the log entry that requested the job. step: for a backup with `before`, whether that command is running or has
+    run. For a restore: `snapshot` is the backup to restore, `node` is the node that was named, `is_automatic` means
+    that a loss was the reason, and `accepts_loss` means that the current data is not backed up first.
     """
 
     id: int
@@ -36,10 +36,10 @@ class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The backups of a volume. Times are in ms since 1970.
 
-    handled_ms: scheduled times up to this one are done or were missed. ended_ms: when the last job ended. snapshots:
-    those in the repository, the oldest first; None if they are not known. problem: why the last backup failed.
+    handled_ms: scheduled times up to this time are done or were missed. ended_ms: when the last job ended. snapshots:
+    the backups in the repository, the oldest first; None if they are not known. problem: why the last backup failed.
     checked_ms: when a backup was last restored to check it; check_problem: why that failed. restored, restored_ms: from
-    which one the data was restored, and when; restore_problem: why the last attempt failed.
+    which backup the data was restored, and when; restore_problem: why the last attempt failed.
     """
 
     volume: str
@@ -68,7 +68,7 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     restore_failed_ms: int = 0
     """The time of `restore_problem`, if it is known."""
     passed_before_ms: int = 0
-    """While there is a `check_problem`: when a check last succeeded."""
+    """When a check last succeeded. Only used while there is a `check_problem`."""
     awaits_restore: bool = False
     """The cluster was restored, and its leader restores this volume as soon as its backups are known."""
     repeated_jobs: tuple[str, ...] = ()
@@ -104,8 +104,8 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     @property
     def to_restore(self) -> Snapshot | None:
-        """What an entry of version 0.6 or earlier restores if it names no backup. Newer ones carry the choice of
-        `leader/volumes/restore_choice.py`."""
+        """The backup that a log entry of version 0.6 or earlier restores if it names none. Newer entries contain the
+        choice made by `leader/volumes/restore_choice.py`."""
         backups = [
             snapshot for snapshot in self.snapshots or () if not snapshot.is_replaced and snapshot.history != EMPTY
         ]
@@ -113,14 +113,15 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
         return backups[-1] if backups else self.newest
 
     def with_other_data(self) -> BackupRecord:
-        """The volume was restored, or a user has chosen its data. Its engine may not list it yet."""
+        """Return the record after the volume was restored, or a user has chosen its data. The engine may not list the
+        volume yet."""
         return msgspec.structs.replace(
             self, seen_on=None, identity="", is_missing=False, must_list=False, awaits_restore=False
         )
 
     def find(self, id: str) -> Snapshot | None:
-        """The backup with this ID, or the beginning of one. Empty: the one to restore. The engine looks for unlisted
-        ones."""
+        """Find a backup by its ID or a prefix of it. An empty ID selects `to_restore`. If the ID may belong to an
+        unlisted backup, return a placeholder, which the engine looks up."""
         if not id:
             return self.to_restore
         found = [snapshot for snapshot in self.snapshots or () if snapshot.id.startswith(id)]

@@ -48,10 +48,11 @@ class VolumeMove(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Leftover(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """Data that no replica may use: an incomplete copy, or the one from which a volume has moved away.
+    """Data that no replica may use: an incomplete copy, or the old copy after a volume has moved.
 
-    id: the log entry that made it one, by which engines report its removal. is_kept: it is not removed yet, because the
-    move is under way, or no replica has run with the new copy. An old directory is kept until a user removes it.
+    id: the log entry that made the data a leftover. Engines report its removal by this ID. is_kept: the data is not
+    removed yet, because the move is under way, or no replica has run with the new copy. An old directory is kept until
+    a user removes it.
     """
 
     id: int
@@ -67,7 +68,7 @@ class MovingVolumes:
 
     def __init__(self, moves: tuple[VolumeMove, ...] = (), leftovers: tuple[Leftover, ...] = ()) -> None:
         self.moves = {move.id: move for move in moves}
-        """Includes failed ones, until their volumes move again."""
+        """The moves by ID. A failed move stays until its volumes move again."""
         self.leftovers = {(leftover.engine, leftover.volume): leftover for leftover in leftovers}
         self.restoring: dict[str, str] = {}
         """Volumes whose data is being replaced by a backup, and the node where that happens. Replicas wait for it."""
@@ -99,7 +100,8 @@ class MovingVolumes:
             raise Refused("removing", f"{node} is still deleting an old copy of {volume}; try again in a few seconds")
 
     def destination(self, volume: str) -> str:
-        """The node to which a volume moves, or where it is restored. Empty unless its replicas have to wait."""
+        """Return the node to which a volume is moving, or on which it is being restored, if its replicas have to wait
+        for that. Otherwise, return an empty string."""
         if volume in self.restoring:
             return self.restoring[volume]
         move = self.move_of(volume) if self.moves else None
@@ -143,5 +145,5 @@ class MovingVolumes:
         return len(self.moves) < before
 
     def forget_engine(self, engine: str) -> None:
-        """The last node with this engine has left."""
+        """Forget the leftovers on an engine whose last node has left."""
         self.leftovers = {key: leftover for key, leftover in self.leftovers.items() if leftover.engine != engine}

@@ -72,7 +72,7 @@ def mounted_by(tables: ClusterTables, task: Task) -> tuple[str, ...]:
 
 
 def _users(tables: ClusterTables) -> list[Service]:
-    """Services whose tasks may have volumes, so that a million others need not be examined."""
+    """List the services whose tasks may have volumes, so that a million other tasks need not be examined."""
     return [service for service in tables.services.all.values() if service.volumes or service.templates]
 
 
@@ -83,8 +83,8 @@ def tasks_with(tables: ClusterTables, *volumes: str) -> Tasks:
 
 
 def adopt(tables: ClusterTables) -> None:
-    """Record the volumes of replicas that older rules have started, each where it is in use. If these are several
-    engines, each of them keeps its replicas and its data."""
+    """Record the location of volumes whose replicas were started under older rules: the engine on which each is in use.
+    If a volume is in use on several engines, each engine keeps its replicas and its data."""
     for service in _users(tables):
         _adopt(tables, service)
 
@@ -121,13 +121,14 @@ def _adopt(tables: ClusterTables, service: Service, concerns: Callable[[str], bo
 
 
 def _recorded(volumes: VolumeTable, name: str) -> tuple[str, ...]:
-    """Where a volume is known to be. For a directory, what its neighbours suggest does not count."""
+    """Return the engines on which a volume is known to be. For a directory, a location inferred from overlapping
+    directories does not count."""
     return () if is_directory(name) and name not in volumes.places else volumes.engines_with(name)
 
 
 def engine_is_known(tables: ClusterTables, change: Change, number: int, *, was_real: bool) -> None:
-    """Follow a node's report of its engine. Replicas that were assigned before have not started there, and go where
-    their data is."""
+    """Handle a node's report of its engine. Replicas that were assigned before the report have not started there, and
+    are placed again where their data is."""
     nodes, volumes = tables.nodes, tables.volumes
     if tables.rules < Rules.VOLUMES_ARE_LISTED:
         return
@@ -147,8 +148,8 @@ def engine_is_known(tables: ClusterTables, change: Change, number: int, *, was_r
 
 
 def image_is_known(tables: ClusterTables, service: Service, *, has_volumes: bool) -> bool:
-    """The image of a service declares volumes, or none. Its containers are created after this. Returns whether this is
-    new."""
+    """Record whether the image of a service declares volumes, and return whether that is new. The service's containers
+    are only created afterwards."""
     if has_volumes and tables.rules >= Rules.VANISHED_VOLUMES_WAIT:
         service.image_with_volumes = pinned_image(service, service.template)
     if tables.rules < Rules.VOLUMES_ARE_RECORDED or service.has_volumes == has_volumes:
@@ -161,8 +162,8 @@ def image_is_known(tables: ClusterTables, service: Service, *, has_volumes: bool
 
 
 def forget_slots(tables: ClusterTables, service: Service, tasks: Tasks | None = None) -> None:
-    """The slots of these tasks, or all, no longer exist, and their anonymous volumes are removed with them, unless
-    that may still be undone (`state/services/removals.py`)."""
+    """Forget the anonymous volumes of slots that no longer exist: those of `tasks`, or by default all. If the removal
+    may still be undone, the volumes are kept as spares (`state/services/removals.py`)."""
     if not tables.volumes.places:
         return
     removed = tables.removed.get(service.name)
@@ -215,7 +216,8 @@ def places_changed(tables: ClusterTables, change: Change, *engines: str) -> None
 
 
 def store_pool(tables: ClusterTables, change: Change, pool: Pool) -> None:
-    """Give a changed pool its next revision, and its hosts their orders. Delete it once nothing is left of it."""
+    """Store a changed pool with its next revision, and send its hosts their orders. A pool without wanted volumes or
+    engines is deleted."""
     volumes, before = tables.volumes, tables.volumes.pools.get(pool.stack)
     if pool != before:
         pools = volumes.pools | {pool.stack: replace(pool, revision=change.index)}

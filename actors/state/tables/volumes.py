@@ -25,13 +25,16 @@ class VolumeTable:
         self.found: dict[str, tuple[str, ...]] = {}
         """The names of all volumes that exist, by engine."""
         self.directories: dict[str, tuple[tuple[str, str], ...]] = {}
-        """For directories that are not in `places`, by path: (engine, fingerprint), which is empty without data."""
+        """What engines have reported about directories that are not in `places`: pairs of (engine, fingerprint), by
+        path. The fingerprint is empty if there is no data."""
         self.awaits_answers = True
-        """False in a forecast, where nobody says which directories have data, or which volumes have backups."""
+        """Whether placement waits for engines to report which directories have data and which volumes have backups.
+        False in a forecast, where no reports arrive."""
         self.lists_volumes = False
-        """Whether engines without volumes are in `found`, too, so that new volumes can wait until all are there."""
+        """Whether `found` also lists engines without volumes, so that new volumes can wait until all engines have
+        reported."""
         self._unlisted: tuple[tuple[NodeRecord, ...], int, tuple[NodeRecord, ...]] | None = None
-        """The last result of `unlisted`, and from what it followed."""
+        """The cached result of `unlisted`, with the inputs that it was computed from."""
         self.without_data: tuple[str, ...] = ()
         """The volumes that wait for a restore (`state/volumes/missing_data.py`)."""
         self.moving = MovingVolumes()
@@ -91,8 +94,8 @@ class VolumeTable:
         return tuple(dict.fromkeys([*self.places, *found, *self.without_data]))
 
     def engines_with(self, volume: str) -> tuple[str, ...]:
-        """The engines that have the data with which replicas continue. None if there is no data yet, or if several have
-        some and none was chosen."""
+        """Return the engines that have the data with which replicas continue. The result is empty if there is no data
+        yet, or if several engines have data and none was chosen."""
         if volume in self.places:
             return self.places[volume].engines
         return () if self.is_undecided(volume) else self.copies(volume)
@@ -111,7 +114,7 @@ class VolumeTable:
         return {engine: fingerprint for engine, fingerprint in self.directories.get(path, ()) if fingerprint}
 
     def _engines_around(self, path: str) -> list[str]:
-        """Where directories are in use that contain this one, or are within it."""
+        """List the engines that use a directory above or below this path."""
         around = [volume for volume in self.places.values() if overlap(path, volume.name)]
         return sorted([engine for volume in around for engine in volume.engines if engine != LOST])
 
@@ -122,8 +125,8 @@ class VolumeTable:
         return len(dict.fromkeys(self._fingerprints(volume).values())) != 1  # All may see the same network drive.
 
     def unlisted(self) -> tuple[NodeRecord, ...]:
-        """Nodes that respond, but whose volumes are not known yet, which takes a moment after a host has joined. If all
-        have the same engine, it does not matter."""
+        """List the nodes that respond, but have not reported their volumes yet, which takes a moment after a host has
+        joined. If all nodes share one engine, its report is not awaited."""
         if not (self.lists_volumes and self.nodes.has_real):
             return ()
         known = self._unlisted
@@ -141,7 +144,7 @@ class VolumeTable:
         return known[2]
 
     def is_awaited(self, volume: str) -> bool:
-        """Whether no replica has used a volume yet, and data of it may exist that nobody knows of."""
+        """Check whether a volume has not been used yet, and may have data on an engine that has not reported yet."""
         return volume not in self.places and not is_anonymous(volume) and bool(self.silent_about(volume))
 
     def silent_about(self, volume: str) -> tuple[NodeRecord, ...]:

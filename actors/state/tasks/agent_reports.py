@@ -63,7 +63,7 @@ def observe(tables: ClusterTables, change: Change, command: Observe) -> Outcome:
 
 
 def _pin(tables: ClusterTables, change: Change, pin: Pin) -> bool:
-    """All replicas of this version run this image from now on, unless it was already pinned."""
+    """Pin the image for all replicas of this version, unless it is already pinned."""
     service = tables.services.all.get(pin.number)
     if service is None or service.name != pin.service:
         return False
@@ -88,8 +88,8 @@ def _take_volumes(tables: ClusterTables, service: Service, pin: Pin) -> bool:
 
 
 def _take_exit(tables: ClusterTables, change: Change, node: int, ended: Ended) -> bool:
-    """Why a task has ended unexpectedly. This arrives before the report of the end, after which the task is
-    forgotten."""
+    """Record why a task has ended unexpectedly. The reason arrives before the report of the end, after which the task
+    is forgotten."""
     task = tables.desired_task(ended.task)
     if task is None or task.node != node:
         return False

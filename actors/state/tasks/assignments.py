@@ -87,7 +87,7 @@ def list_open_ports(tables: ClusterTables) -> tuple[tuple[str, HostPort], ...]:
 
 
 def capture_open_ports(tables: ClusterTables) -> dict[str, tuple[HostPort, ...]]:
-    """Return what `has_closed_ports` needs to know about the present."""
+    """Capture the current ports of the services that are meant to run, for a later call of `has_closed_ports`."""
     return {service.name: service.spec.ports for service in _list_meant_to_serve(tables)}
 
 
@@ -141,7 +141,7 @@ def _templates(node: NodeRecord, tables: ClusterTables, runs: list[TaskRun], tas
 
 
 def _with_current_domains(template: Template, service: Service) -> Template:
-    """Let the replicas of another version keep serving the domains that now lead to another port."""
+    """Let the replicas of another version keep serving the domains that now route to another port."""
     # An update replaces its previous version, and a rollback the last one.
     version, before = service.previous or [(0, service.spec), *earlier_specs(service).items()][-1]
     if service.previous is not None and version != template.version:
@@ -180,8 +180,8 @@ def template_of_version(services: dict[int, Service], service: Service, version:
 
 
 def _needs_names(spec: ServiceSpec) -> bool:
-    """Whether replicas are processes, which no engine tells the names of others, or join networks that other stacks can
-    have, too."""
+    """Check whether replicas need the names of the stack's other services. This is the case for processes, which have
+    no engine to provide the names, and for replicas in networks that other stacks can join, too."""
     return wanted_runtime(spec) == "process" or any(
         network.external or network.exact_name for network in spec.networks.values()
     )

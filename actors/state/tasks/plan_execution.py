@@ -152,7 +152,7 @@ def _start(
 
 
 def _starts_first(tables: ClusterTables, service: Service, update: UpdateStatus | None = None) -> bool:
-    """Whether new replicas start before old ones stop, in the current update or else usually."""
+    """Check whether new replicas start before old ones stop, in the given update or, without one, in general."""
     if tables.rules < Rules.VOLUMES_ARE_RECORDED:
         return service.spec.starts_first(service.spec.update if update is None else updates.policy_of(service))
     return updates.order_of(service.replacement, update) == "start-first"

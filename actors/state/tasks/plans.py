@@ -13,9 +13,12 @@ MAX_SLOT = 2 * MAX_REPLICAS
 
 
 class ParsedPlan(msgspec.Struct, frozen=True):
-    """The part for one service: starts are rows (first slot, count, node number), stops (first slot, count), retires
-    (first task ID, count); devices are one mask for each row of starts, or empty; preempted_by is the service for
-    which the retires make room."""
+    """The part of a plan for one service.
+
+    `starts` has rows of (first slot, count, node number), `stops` of (first slot, count), and `retires` of (first task
+    ID, count). `devices` has one mask for each row of `starts`, or is empty. `preempted_by` is the service for which
+    `retires` makes room.
+    """
 
     service: str
     starts: Ints

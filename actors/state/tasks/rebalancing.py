@@ -117,7 +117,8 @@ def _ends(tables: ClusterTables, rebalance: Rebalance) -> dict[int, Move]:
 
 
 def _next(tables: ClusterTables, rebalance: Rebalance) -> tuple[int, Move] | None:
-    """The first waiting move: as it was if it can start, or dropped. None if it has to wait for others."""
+    """Return the first waiting move with its position: unchanged if it can start, and otherwise marked as dropped.
+    Return None if it has to wait for other moves."""
     moving = rebalance.count("moving")
     if moving >= rebalance.max_parallel:
         return None

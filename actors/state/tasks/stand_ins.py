@@ -1,8 +1,8 @@
-"""A container or process that was replaced because its host was silent may have served all along. It stands in for its
-successor until that one runs, so that a host that returns does not stop a healthy replica for one that is not ready.
+"""Lets a replaced container or process keep serving until its successor runs.
 
-A stand-in is a task whose desired state is ORPHANED. It stays in the assignments of its node, but counts neither as a
-replica nor as load.
+A replica that was replaced because its host was unresponsive may have served all along. It stands in for its successor,
+so that a returning host does not stop a healthy replica in favour of one that is not ready. A stand-in is a task whose
+desired state is ORPHANED. It stays in the assignments of its node, but counts neither as a replica nor as load.
 """
 
 from __future__ import annotations

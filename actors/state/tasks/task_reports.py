@@ -26,7 +26,7 @@ from ..volumes import known_data, moves as volume_move_commands
 _ENDED = int(TaskState.COMPLETE)
 """The first state of tasks that have ended."""
 _IS_STATE = np.zeros(max(NUMBERS) + 1, dtype=bool)
-"""bool[number]: whether a task in this state has it."""
+"""bool[number]: whether this number is a valid task state."""
 _IS_STATE[sorted(NUMBERS)] = True
 
 
@@ -58,7 +58,8 @@ def take_reports(tables: ClusterTables, change: Change, reports: list[tuple[int,
 
 
 def _newer_states(table: TaskTable, reports: list[tuple[int, Ints]]) -> tuple[Tasks, Ints]:
-    """The nodes' own tasks that their reports advance, each once, with the latest reported state."""
+    """Return the tasks whose state the reports advance, each once, with the latest reported state. A node can only
+    report on its own tasks."""
     numbers = np.array([number for number, _ in reports]).repeat([len(runs) for _, runs in reports])
     runs = np.concatenate([runs for _, runs in reports])
     told = runs[:, 2]
@@ -177,7 +178,7 @@ def _were_surplus(tables: ClusterTables, service: Service, ended: Tasks) -> bool
 
 
 def _counted(numbers: Ints, states: Ints) -> dict[int, dict[str, int]]:
-    """The number of tasks in each state, by its name, for each number of a node or service, in ascending order."""
+    """Count the tasks by node or service number, in ascending order, and within each by the name of their state."""
     counts = Counter((numbers * _IS_STATE.size + states).tolist())
     found: dict[int, dict[str, int]] = {}
     for key, count in sorted(counts.items()):

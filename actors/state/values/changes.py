@@ -8,7 +8,8 @@ from .records import StateEvent
 
 
 class Change(msgspec.Struct):
-    """The entry's index, when a user decided it (`PutService.at_ms`) and who, and what has changed so far."""
+    """The context and the effects of a log entry: its index, when a user requested it (`PutService.at_ms`), who that
+    was, and what has changed so far."""
 
     index: int
     at_ms: int = 0

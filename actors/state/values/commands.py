@@ -134,9 +134,9 @@ NEWER: dict[str, int] = {
     **dict.fromkeys(("PutStack.keeps", "RollBackStack"), 11),
     **dict.fromkeys(("PutStack.commit", "RestoreRelease", "Definition"), int(Rules.RELEASES_ARE_RECORDED)),
 }
-"""The rules needed by commands that are newer than rules 1, and by newer fields of commands and specs: `Class` or
-`Class.field`. The default value of a field needs nothing. Commands wait until all hosts know their rules.
-"""
+"""Maps `Class` or `Class.field` to the version of the rules that it needs. It lists the commands that are newer than
+rules 1, and the newer fields of commands and specs. A field with its default value needs no newer rules. A command
+waits until all hosts know the rules that it needs."""
 
 
 Availability = Literal["active", "pause", "drain"]
@@ -156,7 +156,7 @@ class ServiceRequest(msgspec.Struct, frozen=True, kw_only=True, array_like=True)
     cluster: NestedCluster | None = None
     says_slots: bool = True
     keeps_unsaid: bool = True
-    """Always true: it holds its place in the format of the log."""
+    """Always true. The field only remains to preserve the format of the log."""
 
 
 class ServiceCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -279,7 +279,8 @@ class SubmitCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
 
     call: ServiceCall
     derived: tuple[str, ...] = ()
-    """The names in the call that come from descriptions with more than ASCII. The state may choose others."""
+    """The names in the call that were derived from descriptions with non-ASCII characters. The state may replace them
+    with other names."""
 
 
 class ExecuteCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="execute-call"):
@@ -291,8 +292,8 @@ class ExecuteCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True, ta
     made_at: int
     plan: Plan
     until: int = 0
-    """If given, this is a part of the work: the services before this position, except the services of earlier parts. 0
-    is the last part, which ends the call."""
+    """For a call that is executed in parts: this part covers the services before this position that earlier parts have
+    not covered. 0 marks the last part, which ends the call."""
 
 
 class FailCall(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="fail-call"):
@@ -337,9 +338,9 @@ class PutService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag
     keeps_replicas: bool = False
     """Whether the request does not specify the number of replicas, so that an existing service keeps its own."""
     looks_up: bool = False
-    """Whether another image with the same name is an update (`state/services/image_lookups.py`)."""
+    """Whether a different image with the same name triggers an update (`state/services/image_lookups.py`)."""
     pulls: bool = False
-    """Whether the registry is asked for it, whatever `pull_policy` is."""
+    """Whether the image is pulled from the registry, regardless of `pull_policy`."""
     at_ms: int = 0
     """When the user decided this, in milliseconds since 1970. 0 if it is unknown."""
     backup_within_s: float | None = None
@@ -372,8 +373,9 @@ class ScaleService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, t
 class RunDue(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="run-due"):
     """A cron service was due by the leader's wall clock. Times are in ms since 1970.
 
-    This handles all scheduled times up to `up_to_ms`: `run_ms`, if given, is executed according to the spec's overlap
-    rule, and `missed` others were due without a leader, too long ago, or before that one.
+    This handles all scheduled times up to `up_to_ms`. The run at `run_ms`, if given, is executed according to the
+    spec's overlap rule. `missed` counts the other runs, which were due while there was no leader, and are either too
+    old or earlier than `run_ms`.
     """
 
     name: str
@@ -394,13 +396,14 @@ class RemoveService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, 
 
 
 class RollBackService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="roll-back-service"):
-    """Before `RestoreRelease`: return a service to the spec of `to_version`, or to the spec before its last update."""
+    """Return a service to the spec of `to_version`, or to the spec before its last update. Superseded by
+    `RestoreRelease`."""
 
     name: str
     version: int | None = None
     to_version: int | None = None
     spares_same: bool = True
-    """Always true: it holds its place in the format of the log."""
+    """Always true. The field only remains to preserve the format of the log."""
     at_ms: int = 0
 
 
@@ -496,7 +499,7 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     """Whether nodes look for newer images, and the services for which they ask the registry."""
     at_ms: int = 0
     document: str = ""
-    """The text of the Compose file, if it is known, to be changed later."""
+    """The text of the Compose file, if it is known, so that it can be edited later."""
     variables: dict[str, str] = {}
     """The values of the variables in that text."""
     keeps: tuple[str, ...] = ()
@@ -504,7 +507,7 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     like_compose: bool | None = None
     """Whether its containers behave like Docker Compose's. None keeps the current setting."""
     compose_labels: dict[str, dict[str, str]] = {}
-    """By service: labels of Compose that only the user's files reveal, without their prefix."""
+    """The Compose labels of each service that can only be derived from the user's files, without their prefix."""
     commit: str = ""
     """The Git commit of the project, if it is known."""
     backup_within_s: float | None = None
@@ -515,7 +518,7 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     leavers: tuple[Leaver, ...] = ()
     """The omitted services that are not removed at once."""
     builds: dict[str, str] = {}
-    """By the name of an image that the client has built: the exact one, as a host would pin it."""
+    """Maps the name of each image that the client has built to the exact image, as a host would pin it."""
     must_run: tuple[str, ...] = ()
     """The services whose replicas start again if they have exited with code 0."""
 
@@ -528,10 +531,10 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     service: str = ""
     chosen_at: int = 0
     release: int = 0
-    """The number of the release that returns, or 0 if it is unknown."""
+    """The number of the release that is restored, or 0 if it is unknown."""
     services: tuple[Definition, ...] = ()
     continues: bool = False
-    """Whether they already have these definitions, from a rollback that has yet to succeed."""
+    """Whether the services already have these definitions, from a rollback that has not succeeded yet."""
     keeps: tuple[str, ...] = ()
     keeps_replicas: tuple[str, ...] = ()
     document: str = ""
@@ -556,8 +559,9 @@ class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 
 class JudgeHandover(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="judge-handover"):
-    """What visitors get from this template of the `heir` of a leaving service. With a `failure`, the leaving service
-    gets them back. Otherwise, it stays at least until this time on the cluster clock."""
+    """Record how this template of `heir`, the successor of a leaving service, is serving visitors. With a `failure`,
+    the visitors return to the leaving service. Otherwise, that service stays at least until `held_until_ms` on the
+    cluster clock."""
 
     name: str
     heir: str
@@ -567,8 +571,8 @@ class JudgeHandover(msgspec.Struct, frozen=True, kw_only=True, array_like=True, 
 
 
 class AdvanceDeparture(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="advance-departure"):
-    """Take a service that has left its stack to this point or, without a `departure`, remove it. Ignored unless
-    `chosen_at` is still the last entry that has changed the stack."""
+    """Set the `departure` of a service that has left its stack, or remove the service if `departure` is None. Ignored
+    unless `chosen_at` is still the last entry that has changed the stack."""
 
     name: str
     chosen_at: int
@@ -576,7 +580,7 @@ class AdvanceDeparture(msgspec.Struct, frozen=True, kw_only=True, array_like=Tru
 
 
 class RollBackStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="roll-back-stack"):
-    """Before `RestoreRelease`: return a stack to its previous deployment."""
+    """Return a stack to its previous deployment. Superseded by `RestoreRelease`."""
 
     name: str
     version: int | None = None
@@ -668,11 +672,11 @@ class Pin(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     version: int
     image: str
     lookup: int = 0
-    """The image is the answer to this `ImageLookup`, and not the one of a new version."""
+    """If set, the image answers the `ImageLookup` with this ID, instead of belonging to a new version."""
     problem: str = ""
     """Why there is no answer."""
     has_volumes: bool = False
-    """The image declares volumes. Without `image`, this is all that is new."""
+    """Whether the image declares volumes. If `image` is empty, the pin reports only this."""
     volume_paths: tuple[str, ...] = ()
 
 
@@ -741,9 +745,8 @@ class ChangeSettings(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 
 class UseVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="use-volume"):
-    """Continue with the data that this node's engine has of a volume, whether it is a copy, an earlier state, or
-    nothing. Refused while a replica uses the volume elsewhere, and for a database with standbys, unless `accepts_loss`.
-    """
+    """Continue with whatever data this node's engine has for a volume: a copy, an earlier state, or nothing. Refused
+    while a replica uses the volume elsewhere. For a database with standbys, `accepts_loss` is required."""
 
     name: str
     node: str
@@ -751,7 +754,7 @@ class UseVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag=
 
 
 class DecideStandbys(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-standbys"):
-    """A step of the leader of this term for the group of a service that began with the entry `number`."""
+    """Apply a decision of the leader of `term` to a service's group, which began with the log entry `number`."""
 
     service: str
     number: int
@@ -760,7 +763,7 @@ class DecideStandbys(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 
 class DecidePool(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-pool"):
-    """A step of the leader of this term for the pool of a stack, if that still has this revision."""
+    """Apply a step of the leader of `term` to the pool of a stack, if the pool still has this revision."""
 
     stack: str
     revision: int
@@ -778,7 +781,8 @@ class DecideHandover(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 
 class RecordDataMount(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="record-data-mount"):
-    """Members of a database with standbys have their data in this mount instead of their volume, or none do."""
+    """Record that members of a database with standbys keep their data in this mount instead of their volume. An empty
+    `mount` means that no member does."""
 
     service: str
     mount: str
@@ -863,8 +867,8 @@ class ContinueVolumeMove(msgspec.Struct, frozen=True, kw_only=True, array_like=T
 
 
 class EndVolumeMove(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="end-volume-move"):
-    """Replicas continue where the data is. The leader says which move has failed, and why. Otherwise, a user has
-    cancelled the current one."""
+    """End a move, so that replicas continue where the data is. If the move has failed, the leader gives its `id` and
+    the `problem`. Otherwise, a user has cancelled the current move."""
 
     volume: str
     id: int = 0
@@ -879,17 +883,17 @@ class VolumeRemoved(msgspec.Struct, frozen=True, kw_only=True, array_like=True, 
 
 
 class RecordDirectory(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="record-directory"):
-    """What engines have in a directory of their host: (engine, fingerprint), which is empty if there is no data.
-    Without any, the directory is no longer looked for."""
+    """Record what engines have in a directory of their host, as pairs of (engine, fingerprint). A fingerprint is empty
+    if there is no data. Without any pairs, engines stop looking for the directory."""
 
     path: str
     fingerprints: tuple[tuple[str, str], ...]
 
 
 class StartBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="start-backup-job"):
-    """Start a backup on the engine that has a volume's data, or another job for its backups on this node's engine
-    (`state/tables/volume_backups.py`). handled_ms: with this, scheduled times up to this one are done, in ms since
-    1970; 0 changes nothing."""
+    """Start a backup on the engine that has a volume's data, or another kind of backup job on the engine of `node`
+    (`state/tables/volume_backups.py`). `handled_ms` marks the scheduled times up to then as done, in ms since 1970; 0
+    changes nothing."""
 
     volume: str
     kind: BackupJobKind
@@ -902,9 +906,11 @@ class StartBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
 
 
 class DecideReleaseBackups(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-release-backups"):
-    """The next step for the wait of a stack, or of a service without one, unless an entry after `index` has added to
-    it. backups: the new and the failed backups. is_over: the services start, and backups that have not ended fail
-    with `problem`."""
+    """Advance the wait for backups before a release of a stack, or of a service without a stack. Ignored if an entry
+    after `index` has added to the wait.
+
+    backups: the new and the failed backups. is_over: the services start, and unfinished backups fail with `problem`.
+    """
 
     stack: str
     service: str
@@ -929,9 +935,11 @@ class RestoreVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, 
 
 
 class EndBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="end-backup-job"):
-    """An engine has done this job at `now_ms`, or has failed. snapshots: all backups in the repository, if they are
-    known, except for a number of `unlisted` ones. ssh_key: one that it has created, as the cluster had none. For
-    `empty` and `cleanup_problem`, see BackupRecord."""
+    """Record that an engine has finished this job at `now_ms`, or has failed.
+
+    snapshots: all backups in the repository, if they are known, except for a number of `unlisted` ones. ssh_key: a key
+    that the engine has created because the cluster had none. For `empty` and `cleanup_problem`, see BackupRecord.
+    """
 
     volume: str
     id: int
@@ -961,7 +969,7 @@ class StopClusterBackups(msgspec.Struct, frozen=True, kw_only=True, array_like=T
 
 
 class SeeDirectory(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="see-directory"):
-    """What its engine has found of a directory with backups. identity: empty if the data is gone."""
+    """Record what an engine has found in a directory with backups. `identity` is empty if the data is gone."""
 
     path: str
     engine: str
@@ -1001,7 +1009,8 @@ class RemoveCluster(msgspec.Struct, frozen=True, kw_only=True, array_like=True, 
 
 
 class AdmitHost(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="admit-host"):
-    """A process joins that may run nodes, and knew the `secret`. The one that `founds` the table sets that."""
+    """Admit a host, which is a process that may run nodes, if it knows the `secret`. The first host, which `founds` the
+    table, sets the secret."""
 
     id: str
     address: str
@@ -1015,7 +1024,7 @@ class AdmitHost(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag=
 
 
 class ReplaceJoinSecret(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="replace-join-secret"):
-    """Tokens that hosts have printed until now are not valid any more."""
+    """Replace the join secret, which invalidates all join tokens that hosts have printed so far."""
 
     secret: str
     for_workers: bool = False
@@ -1045,12 +1054,13 @@ class ClaimAddresses(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     host: str
     network: str
     range: str
-    """From which networks get their addresses, unless another one is in use: `10.64.0.0/10`."""
+    """The address range from which networks are allocated, unless another range is already in use: `10.64.0.0/10`."""
     key: str = ""
     """The host's public key, with which others encrypt what they send to its containers. Empty: the host does not
     encrypt."""
     engine: str = ""
-    """The machine of an engine that the host controls from afar, as its settings name it. Empty: the host's own."""
+    """The machine of a remote engine that the host controls, as named in the host's settings. Empty for the host's own
+    engine."""
     address: str = ""
     """The IP address of that machine."""
 
@@ -1186,8 +1196,8 @@ class RecordHistory(msgspec.Struct, frozen=True, kw_only=True, array_like=True, 
 
 
 class ReportDelivery(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="report-delivery"):
-    """A receiver has got the notification with this ID, or will not get it because of a problem. Without an ID, none
-    has arrived for some time."""
+    """Record that a receiver has received the notification with this ID, or will not receive it because of a `problem`.
+    Without an ID, this reports that no notification has reached the receiver for some time."""
 
     receiver: str
     notification: str = ""
@@ -1204,8 +1214,8 @@ OF_SERVICES = (
     RemoveService,
     CreateTemporaryService,
 )
-"""What tokens for single stacks may do to their services. A rollback could bring back privileges that an administrator
-gave to another image with the same name."""
+"""The commands that a token for individual stacks may apply to their services. Rollbacks are excluded, because they
+could bring back privileges that an administrator gave to another image with the same name."""
 
 Command = (
     AddNode

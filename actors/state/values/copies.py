@@ -13,14 +13,16 @@ class Target(msgspec.Struct, frozen=True, kw_only=True):
     engine: str
     has_copy: bool = False
     heir_since: int = 0
-    """The revision since which it is an *heir*: it may replace the source, which therefore stops without it."""
+    """The revision at which the target became an *heir*. An heir may replace the source, so the source stops when it
+    loses contact with it."""
     handed_over: int = 0
-    """If the target was the source before: the `stopped_since` of its handover, which means that it need not keep its
-    data."""
+    """If this target was the source before, the `stopped_since` of its handover. A nonzero value means that it need not
+    keep its data."""
 
 
 class Handover(msgspec.Struct, frozen=True, kw_only=True):
-    """The source stops the stack in order to pass it on. Meanwhile, no copy that may lack writes replaces it."""
+    """A planned transfer: the source stops the stack to pass it on to another host. Meanwhile, the source is not
+    replaced by a copy that may lack writes."""
 
     stopped_since: int = 0
     """The revision since which nothing writes, so that snapshots are complete."""
@@ -29,8 +31,8 @@ class Handover(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Takeover(msgspec.Struct, frozen=True, kw_only=True):
-    """At `at_ms`, a stack continued on `node` with its data of `data_ms`. Both are times of day. Later writes are on
-    `former_node`, in volumes that end with the `kept_suffix` of `former_epoch`."""
+    """A failover: at `at_ms`, a stack continued on `node` with its data as of `data_ms`. Both are wall clock times.
+    Later writes remain on `former_node`, in volumes whose names end with the `kept_suffix` of `former_epoch`."""
 
     node: str
     former_node: str
@@ -57,14 +59,14 @@ class Pool(msgspec.Struct, frozen=True, kw_only=True):
     wanted: tuple[str, ...] = ()
     """The volumes that should be in the pool."""
     volumes: tuple[str, ...] = ()
-    """The volumes that are."""
+    """The volumes that are currently in the pool."""
     services: tuple[str, ...] = ()
     """The services that mount any of the volumes."""
     source: str | None = None
-    """The engine on which replicas use them."""
+    """The engine on which replicas use the volumes."""
     targets: tuple[Target, ...] = ()
     retired: tuple[str, ...] = ()
-    """Engines that have yet to delete their copies."""
+    """Engines that still have to delete their copies."""
     converting: tuple[str, ...] = ()
     """The volumes that are entering or leaving the pool, while their replicas wait."""
     is_unused: bool = False
@@ -79,13 +81,13 @@ class Pool(msgspec.Struct, frozen=True, kw_only=True):
     move_round: tuple[int, int] = (0, 0)
     """The ID and the round of the move in progress, so that each round has its own revision."""
     takeover: Takeover | None = None
-    """The last one."""
+    """The most recent failover."""
     earlier_takeovers: tuple[Takeover, ...] = ()
     handover: Handover | None = None
 
     @property
     def takeovers(self) -> tuple[Takeover, ...]:
-        """The most recent ones, oldest first."""
+        """The recent failovers, oldest first."""
         return () if self.takeover is None else (*self.earlier_takeovers, self.takeover)
 
     @property
@@ -94,7 +96,7 @@ class Pool(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def engines(self) -> tuple[str, ...]:
-        """All that have an order."""
+        """All engines that receive an order for this pool: the source, the targets and the retired engines."""
         return *(() if self.source is None else (self.source,)), *self.target_engines, *self.retired
 
     @property

@@ -23,12 +23,12 @@ class Obstacle(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     resource: Resource
     name: str = ""
     is_new: bool = False
-    """Whether the successor has come with the release, so that the previous one does not need it."""
+    """Whether the successor was added by this release, so that the previous release does not need it."""
 
 
 class Leaver(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """In a deployment: an omitted service that is only removed once the release has worked. With `obstacles`, it stops
-    at once."""
+    """A service that a deployment omits, but only removes once the release has succeeded. If it has `obstacles`, it
+    stops at once."""
 
     name: str
     obstacles: tuple[Obstacle, ...] = ()
@@ -38,18 +38,19 @@ class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """How far a service has come in leaving its stack."""
 
     release: int
-    """The first one that lacks it."""
+    """The first release that lacks the service."""
     first_index: int
     last_index: int
     """The log entries of the first and the last deployment that has omitted it."""
     since_ms: int = 0
-    """The time of the last one, on the cluster clock."""
+    """The time of the last deployment that omitted the service, on the cluster clock."""
     phase: Phase = "serving"
     obstacles: tuple[Obstacle, ...] = ()
     opened_by: str = ""
-    """A successor that has started on its data. It then never returns by itself."""
+    """A successor that has started on the service's data. After that, the service never returns automatically."""
     displaced: dict[str, str] = {}
-    """The successors that were stopped for its return, each with the way in which it had failed, if it had."""
+    """The successors that were stopped so that the service could return, each with a description of its failure, if it
+    had failed."""
     held_until_ms: int = 0
     """The service is not removed before this time, because its successor may be failing its visitors."""
 

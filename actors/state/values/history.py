@@ -16,7 +16,7 @@ class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, array_like=True, g
     index: int = 0
     """The log entry that added it."""
     position: int = 0
-    """Among the events of that log entry."""
+    """The position of the event among the events of that log entry."""
 
 
 class ProblemChange(msgspec.Struct, frozen=True, kw_only=True):

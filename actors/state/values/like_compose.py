@@ -21,11 +21,12 @@ class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     labels: dict[str, str] = {}
     """See `PutStack.compose_labels`."""
     hostnames: dict[int, str] = {}
-    """By slot."""
+    """The host names of the containers, by slot."""
     stopped_slots: tuple[int, ...] = ()
     """The slots whose containers somebody has stopped or removed. Their replicas wait."""
     numbers: dict[int, int] = {}
-    """The numbers of the containers in the additional slots that start-first has used. Others have their slot's."""
+    """The container number for each additional slot that start-first has used. Other containers have the number of
+    their slot."""
     starts_at_boot: bool = False
     """Whether a stopped container starts again with its engine, as with `restart: always`."""
     starts_first: bool = False

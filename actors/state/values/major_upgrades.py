@@ -18,7 +18,8 @@ _MAJOR = re.compile(r"(?:^|/)(?:postgres|postgis):(\d{1,3})|[:-]pg(\d{1,3})")
 
 
 def major_version(image: str) -> int:
-    """Return 0 if the name does not say. A member refuses data of another version in any case."""
+    """Return the major version in an image's name, or 0 if the name has none. Either way, a member refuses data of
+    another version."""
     found = _MAJOR.search(image)
     return 0 if found is None else int(found[1] or found[2])
 
@@ -42,7 +43,7 @@ class Switch(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_revert: bool = False
 
     def describe_edits(self) -> str:
-        """Say what a Compose file from before the switch needs."""
+        """Describe the edits that a Compose file from before the switch needs."""
         old, new = self.former.mount, self.current.mount
         what = "change the volume's `name` from" if new.external or new.exact_name else "rename the volume"
         target = "" if old.target == new.target else f", mounted at {new.target}"

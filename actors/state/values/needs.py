@@ -18,10 +18,10 @@ _FREE_WHERE_UNSET = ("cpu_milli", "memory_mib")
 
 
 class Needs(msgspec.Struct, frozen=True, array_like=True):
-    """`slots`, and (resource, units) of all others, by name.
+    """The resources that one replica needs: `slots`, and in `more` the (resource, units) of all others, sorted by name.
 
-    gpus: the number of devices, which are not selected yet (`state/tables/gpus.py`), with `gpu_milli` of each, and of
-    one of these models if any is given.
+    gpus: the number of devices, which are not selected yet (`state/tables/gpus.py`). The replica needs `gpu_milli` of
+    each, and one of the `gpu_models`, if any are given.
     """
 
     slots: int = 1
@@ -64,7 +64,7 @@ class NeedsTable:
         self._numbers = {needs: number for number, needs in enumerate(known)}
 
     def number(self, needs: Needs) -> int:
-        """The number of a combination, which is new if the combination is."""
+        """Return the number of a combination of needs, and assign one if the combination is new."""
         if needs not in self._numbers:
             self._numbers[needs] = len(self.all)
             self.all.append(needs)

@@ -9,7 +9,7 @@ import msgspec
 
 State = Literal["problem", "resolved", "test"]
 CALM_S = 60
-"""How long a problem must be gone until it is over, if it has not come back before."""
+"""How long a problem must be absent before it counts as resolved, unless it has recurred before."""
 GRADES = ("warning", "error", "outage")
 """How bad a problem is, the worst last."""
 
@@ -36,9 +36,9 @@ class ToldProblem(msgspec.Struct, frozen=True, kw_only=True):
     is_removed: bool = False
     """Whether it is over because the service or node was removed."""
     calm_s: int = CALM_S
-    """How long it must be gone until it is over."""
+    """How long the problem must be absent before it counts as resolved."""
     has_others: bool = False
-    """Whether it is over while the service or node has another problem."""
+    """Whether the service or node still has another problem when this one is resolved."""
 
 
 class PastProblem(msgspec.Struct, frozen=True, kw_only=True):
@@ -60,7 +60,7 @@ class Receiver(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Notification(msgspec.Struct, frozen=True, kw_only=True):
-    """What some receivers have not got yet. If it is sent again, it has the same ID."""
+    """A notification that some receivers have not received yet. It keeps its ID when it is sent again."""
 
     id: str
     state: State
@@ -88,7 +88,7 @@ class Notifying(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def divide_subject(problem: ToldProblem) -> tuple[str, int]:
-    """What has the problem, and the position of its grade in `GRADES`."""
+    """Split a problem's subject into the thing that has the problem, and the position of its grade in `GRADES`."""
     cluster, what, name, grade = f"{problem.subject}///".split("/")[:4]
     if grade not in GRADES:
         grade = "warning" if problem.severity == "warning" else "error"
