@@ -36,9 +36,10 @@ BOUNDS_MS = (
     *(1_000, 1_500, 2_000, 3_000, 5_000, 7_000, 10_000, 20_000, 30_000, 60_000, 3_600_000),
 )
 SLOT = struct.Struct(f"<Q{2 + len(BOUNDS_MS)}I")
-"""When an interval began in seconds, its requests, its errors, and how many requests took up to each bound."""
+"""The counts of one interval: its start time in seconds, the number of requests, the number of errors, and how many
+requests took up to each bound."""
 PERIODS = ((60, 0, 16), (300, 16, 289))
-"""The length of an interval in seconds, the first slot of its ring, and the number of slots."""
+"""For each period: the length of an interval in seconds, the first slot of its ring buffer, and the number of slots."""
 _BATCH_S = 0.1
 _DAY_S = 86_400
 _CLOCK_STEP_US = 60_000_000
@@ -119,8 +120,8 @@ class Writer:
             numbers[2 + bisect_left(BOUNDS_MS, took_ms, hi=len(BOUNDS_MS) - 1)] += 1
 
     def _next_time(self, logged_us: int) -> int:
-        """Return a unique time for the next line. Readers continue after a time, so no two lines may have the same one,
-        although HAProxy has several threads."""
+        """Return a unique timestamp for the next line. Readers resume after a given timestamp, so no two lines may
+        share one, even though HAProxy logs from several threads."""
         if logged_us < self._last_us - _CLOCK_STEP_US:
             self._path = ""
             self._last_us = 0
@@ -148,7 +149,8 @@ class Writer:
         self._size += len(data)
 
     def _make_room(self) -> None:
-        """Delete files, so that the next one fits into the limit, and into a tenth of the free space."""
+        """Delete old files, so that the log including its next file stays within the size limit, and within a tenth of
+        the free space."""
         now_s = time.time()
         kept = []
         for entry in sorted(os.scandir(self._folder), key=lambda entry: entry.name):

@@ -75,8 +75,9 @@ def listed(service: Any, key: str) -> list[Any]:
 
 
 def relative_sources(resolved: dict[str, Any], written: dict[str, Any] | None, folder: Path) -> dict[str, str]:
-    """Find the sources in the `resolved` document that are relative paths in the `written` one, each with that path. If
-    it is not known how they were written, these are the ones in the folder of the project."""
+    """Find the bind mounts whose source is a relative path in the `written` document, and map each source in the
+    `resolved` document to that path. If `written` is None, all sources inside the project's folder count as
+    relative."""
     binds = binds_in(resolved)
     if written is None:
         inside = [bind.source for bind in binds if Path(bind.source).is_relative_to(folder)]

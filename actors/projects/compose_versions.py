@@ -1,4 +1,4 @@
-"""Asks the commands for Docker Compose on this machine which version they are. Each is only started once for that."""
+"""Finds out the versions of the Docker Compose commands on this machine. Each command is run only once for this."""
 
 from __future__ import annotations
 
@@ -27,5 +27,6 @@ def _run_version(command: tuple[str, ...]) -> str:
 
 
 def ask_in_background() -> None:
-    """Begin to look for Compose, which takes about as long as importing the code that needs it."""
+    """Start looking for Compose in a background thread, because that takes about as long as importing the code that
+    needs it."""
     Thread(target=lambda: any(map(ask_compose_version, SYSTEM_COMMANDS)), daemon=True).start()

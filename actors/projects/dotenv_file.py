@@ -29,7 +29,8 @@ _CHARACTERS = dict(zip('abfnrtv"\\', '\a\b\f\n\r\t\v"\\', strict=True)) | {"$": 
 
 
 class Variable(NamedTuple):
-    """A variable, and the part of the text that defines it. Unless it `is_literal`, its value may contain others."""
+    """A variable, and the part of the text that defines it. Unless it `is_literal`, its value may refer to other
+    variables."""
 
     name: str
     value: str

@@ -1,4 +1,4 @@
-"""Finds out which variables had a value in a text, from the same text with markers in place of the variables."""
+"""Finds out which variables had a value in a text, by comparing it with a copy that has markers in their places."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ def make_marker(number: int) -> str:
 
 
 def variables_with_values(pattern: str, text: str) -> set[int]:
-    """Return the numbers of the markers in `pattern` in whose place `text` has something. Only the nearest word on each
-    side has to match, because the rest may have been edited."""
+    """Return the numbers of the markers in `pattern` for which `text` has a non-empty value at the same place. Only the
+    nearest word on each side has to match, because the rest may have been edited."""
     parts = _MARKER.split(f"{_START}{pattern}{_END}")
     literals, numbers = parts[::2], [int(number) for number in parts[1::2]]
     compact = _without_spaces(f"{_START}{text}{_END}")
@@ -40,7 +40,8 @@ def variables_with_values(pattern: str, text: str) -> set[int]:
 
 
 def variables_that_explain(pattern: str, text: str) -> set[int]:
-    """Return the numbers of all markers in `pattern` if other values in their places turn it into `text`."""
+    """Return the numbers of all markers in `pattern` if replacing them with suitable values produces `text`. Otherwise,
+    return an empty set."""
     parts = _MARKER.split(f"{_START}{pattern}{_END}")
     text = f"{_START}{text}{_END}"
     position = 0

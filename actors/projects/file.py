@@ -35,7 +35,8 @@ def read_bytes(path: Path) -> bytes:
 
 
 def read_standard_input() -> bytes:
-    """Return the file that `-f -` stands for, as often as it is needed. Raises TooLarge."""
+    """Return the content of standard input, for `-f -`. It is cached, so this can be called repeatedly. Raises
+    TooLarge."""
     return _read_once(sys.stdin.buffer)
 
 

@@ -22,8 +22,9 @@ def find_sudo_home() -> str:
 
 
 def home_variables(home: str, project_files: Iterable[Path]) -> dict[str, str]:
-    """Return the variables with which Compose uses this home. Docker keeps its own directory, which has the logins and
-    plugins, and in which root would leave files that the user cannot change."""
+    """Return the environment variables that make Compose use this home directory. Docker's configuration directory
+    stays the same, because it holds the logins and plugins, and because in the user's directory, root would leave files
+    that the user cannot change."""
     if any(b"DOCKER_CONFIG" in _read(file) for file in project_files):
         return {"HOME": home}  # Some projects use this name for their own directories.
     return {"HOME": home, "DOCKER_CONFIG": os.environ.get("DOCKER_CONFIG") or os.path.expanduser("~/.docker")}

@@ -57,12 +57,13 @@ def _resolve_paths(folder: Path, given: Any) -> list[Path]:
 
 
 def _may_include(file: Path) -> bool:
-    """Check for the word without parsing the file, which may be in UTF-16."""
+    """Check whether the file contains the word `include`, without parsing it. The file may be in UTF-16."""
     return b"include" in file.read_bytes().replace(b"\0", b"")
 
 
 def _read_mapping(file: Path) -> dict[str, Any]:
-    """Read an included file, if it is a local one. The variables of other files are reported as not set."""
+    """Read an included file, or return an empty mapping if it is not a readable local file. The variables of such files
+    are reported as not set."""
     with suppress(WrongFile):
         if isinstance(document := read_yaml(file), dict):
             return document

@@ -25,7 +25,8 @@ class _File(NamedTuple):
 
 
 def check_limits(sources: Sources, stack: str) -> None:
-    """Raise TooLarge if a file exceeds a limit, or one that it includes or extends. Compose reports other mistakes."""
+    """Raise TooLarge if a project's file, or a file that it includes or extends, exceeds a limit. Other mistakes are
+    left for Compose to report."""
     folder = project_folder(sources)
     environment = sources.environment() | {"COMPOSE_PROJECT_NAME": project_name(stack)}
     variables = _add_variables(environment, folder, variable_files(sources))
@@ -42,7 +43,8 @@ def check_limits(sources: Sources, stack: str) -> None:
 
 
 def _check_file(file: _File) -> list[Any]:
-    """Return the documents in a file with their variables replaced, if they may name other files."""
+    """Check a file against the limits, and return its documents with their variables replaced. The result is empty if
+    the file cannot refer to other files."""
     label = file.path or "-"
     documents = []
     try:

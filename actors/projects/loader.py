@@ -56,11 +56,12 @@ _HINTS = {
     r"env file .* not found": "create it, or write it as {path: FILE, required: false}",
     r"label file .* not found": "create it, or remove it from label_file",
 }
-"""What to do, by the message of Compose."""
+"""Advice for the user, by a pattern that matches Compose's error message."""
 _LOG_LINE = re.compile(r'time="[^"]*" level=(?P<level>\w+) msg="(?P<text>(?:[^"\\]|\\.)*)"')
 _UNSET = re.compile(r'The "(\w+)" variable is not set')
 _HARMLESS = re.compile(r"is (obsolete|deprecated)|for boolean is not supported|\bSwarm\b|^Found multiple|^Using ")
-"""Warnings of Compose about notations that work, keys for Swarm, which do apply here, and what we report ourselves."""
+"""Warnings of Compose that are hidden: about notations that still work, about keys for Swarm, which do apply here, and
+about things that we report ourselves."""
 _CHECKED_BY_US = ("depends on undefined service", "has neither an image nor a build context")
 """Errors of Compose that may not apply here: an optional dependency that is missing, and a command without an image."""
 
@@ -166,8 +167,8 @@ def choose_compose(usual: DockerCompose, sources: Sources, stack: str) -> Docker
 
 
 def _find_successor(command: tuple[str, ...], ran: subprocess.CompletedProcess[str]) -> DockerCompose | None:
-    """Find a newer Compose if this one has refused a key for its age. Otherwise the machine's own is preferred, because
-    it reads files exactly as the user's `docker compose` does."""
+    """Find a newer Compose if this one has refused a key that only later versions know. Otherwise the machine's own is
+    preferred, because it reads files exactly as the user's `docker compose` does."""
     if ran.returncode and re.search(_NEWER_KEY, ran.stderr):
         return find_newer_compose(command)
     return None
@@ -263,8 +264,8 @@ def _explained(errors: str, sources: Sources, stack: str) -> str:
 
 
 def _place_and_hint(sources: Sources, stack: str) -> str:
-    """Return what our own reader says, if it recognizes the mistake. Raises WrongFile with the position and a
-    suggestion if it finds one in a certain place."""
+    """Return our own reader's explanation of the mistake, or an empty string if it has none. If the reader can locate
+    the mistake, raise WrongFile with the position and a suggestion instead."""
     from ..parsing.compose.document import read_stack
     from ..parsing.errors import InvalidCall
 

@@ -13,9 +13,9 @@ from .owners import Ownership, read_ownership
 from .secrets import MAX_BYTES
 
 MAX_FILES = 100
-"""The number of files of a directory that is sent. Together, they may have MAX_BYTES."""
+"""The maximum number of files that are sent for one directory. Their total size is limited to MAX_BYTES."""
 _PLACEHOLDERS = (".gitkeep", ".keep", ".gitignore", ".DS_Store", "lost+found")
-"""The names that do not keep a directory from counting as empty."""
+"""A directory that contains only these names still counts as empty."""
 _WRITTEN = re.compile(r".*\.(db|sqlite3?|log|rdb|aof|wal|pid|lock|dat)|acme\.json", re.IGNORECASE)
 _PRIVATE = re.compile(r".*\.(env|key|p12|pfx|jks|htpasswd)|\.env\..*|htpasswd", re.IGNORECASE)
 

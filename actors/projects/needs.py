@@ -31,7 +31,8 @@ class Need(NamedTuple):
 def find_needs(
     host: ServerHost, stack: str, specs: Mapping[str, ServiceSpec], relative: Mapping[str, str]
 ) -> list[Need]:
-    """List each thing once, whether or not it has been granted. `relative` has the written paths of sources."""
+    """List the permissions that the services need, each once, whether or not it has been granted. `relative` maps the
+    sources of mounts to the paths written in the Compose file."""
     needs: dict[str, Need] = {}
     for service, spec in specs.items():
         for permission, text in _needs_of_service(host, stack, spec):
@@ -73,8 +74,8 @@ def _danger_of(path: str, host: ServerHost) -> str:
 
 
 def missing_needs(host: ServerHost, stack: str, needs: Sequence[Need]) -> list[Need]:
-    """Select what has not been granted. Raises ProjectError if a symbolic link would widen a permission: `--yes` in a
-    script must not agree to a link that a replica or a checkout has brought."""
+    """Select the needs that have not been granted. Raises ProjectError if a symbolic link would widen a permission,
+    because `--yes` in a script must not approve a link that a replica or a checkout has created."""
     granted = host.permissions_of(stack)
     missing = [need for need in needs if not any(_covers(permission, need.permission) for permission in granted)]
     for wanted in [need.permission for need in missing if need.permission.path not in ("", need.permission.name)]:
@@ -96,7 +97,7 @@ def _covers(granted: Permission, wanted: Permission) -> bool:
 
 
 def is_in_project(need: Need, folder: Path, host: ServerHost) -> bool:
-    """Check whether it is one of the project's own files, which need no question."""
+    """Check whether a need refers to one of the project's own files, which can be mounted without asking the user."""
     path = need.permission.path
     is_ordinary = is_data(Mount(type="bind", source=path, target="/")) and folder != folder.parent
     return is_ordinary and Path(path).is_relative_to(folder) and not _danger_of(path, host)

@@ -1,4 +1,4 @@
-"""Decides which owner and mode a file or directory has in containers when it does not stay in place."""
+"""Decides which owner and mode a file or directory gets in containers when it is not mounted in place."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..portable.machine import IS_WINDOWS
 
 
 class Ownership(NamedTuple):
-    """The fields have the names of the keys in Compose files."""
+    """The owner and the mode of a file. The fields are named after the keys in Compose files."""
 
     uid: int
     gid: int
@@ -30,8 +30,9 @@ def read_ownership(path: Path) -> Ownership:
 def ownership_of_file(
     local: Ownership, project: Path, running: Mapping[str, Any] | None, *, is_writable: bool
 ) -> Ownership:
-    """Keep the owner and the mode, except where they only show who has checked out the project, because every other
-    checkout would then replace the replicas. `running` is the file that the service runs with now."""
+    """Choose the owner and the mode with which a file is sent. The local ones are kept, unless they only reflect who
+    has checked out the project: deploying from any other checkout would then replace the replicas. `running` is the
+    file that the service runs with now."""
     if local.uid != project.stat().st_uid:
         return local
     public = Ownership(0, 0, 0o555 if local.mode & stat.S_IXUSR else 0o444)
@@ -44,8 +45,8 @@ def ownership_of_file(
 
 
 def ownership_of_volume(directory: Path, project: Path, users: Iterable[str]) -> Ownership | None:
-    """Return the owner and the mode of an empty directory that was prepared for containers with these `users`. None
-    for any other, whose volume gets them from the image."""
+    """Return the owner and the mode of an empty directory that was prepared for containers with these `users`. Returns
+    None for any other directory, whose volume gets its owner and mode from the image."""
     if os.name != "posix" or not directory.is_dir():
         return None
     local = read_ownership(directory)

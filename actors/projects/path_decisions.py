@@ -44,7 +44,8 @@ class PathOptions(NamedTuple):
     """The command that repeats this deployment, for use in advice."""
     in_place_command: str = ""
     used_in_place: Mapping[str, str] = {}
-    """By written path, the server's directory to which the stack has written, even if the stack is down now."""
+    """The directories on the server to which the stack has written, even if the stack is down now, by their paths as
+    written in the Compose file."""
 
 
 def importer_of(volume: str) -> str:
@@ -60,7 +61,8 @@ def tied_nodes(service: Mapping[str, Any]) -> list[str]:
 
 
 class RelativePath(NamedTuple):
-    """`written` in the Compose file, `source` on this machine, with everything that mounts it."""
+    """A relative path, with all of its mounts. `written` is the path in the Compose file, and `source` is the path on
+    this machine."""
 
     written: str
     source: str
@@ -84,8 +86,8 @@ class RelativePath(NamedTuple):
 
 
 class Deployed(NamedTuple):
-    """What the cluster has of a stack. `services` are its answers about them, by their names in the Compose file.
-    `volumes` exist, by their names in the stack, and are complete."""
+    """The parts of a stack that exist in the cluster. `services` are the server's descriptions of the services, by
+    their names in the Compose file. `volumes` are the names in the stack of the volumes that exist and are complete."""
 
     services: Mapping[str, Mapping[str, Any]]
     volumes: frozenset[str]
@@ -96,15 +98,16 @@ class Deployed(NamedTuple):
 
 
 class Decision(NamedTuple):
-    """`text` continues the path: what it has become, or why it is refused. The mounts of a `bind` get this `source`.
-    `import` is a volume that needs the local data first."""
+    """What a relative path becomes. `text` follows the path in a message, and says what the path has become or why it
+    is refused. For the kind `bind`, `source` is the source that the mounts get. The kind `import` is a volume into
+    which the local data must be copied first."""
 
     kind: Literal["bind", "configs", "volume", "import", "refused"]
     text: str = ""
     content: LocalContent = LocalContent("missing")
     source: str = ""
     can_be_sent: bool = False
-    """Whether it only counts as settings with `--send`, now or in an earlier deployment."""
+    """Whether the path only counts as settings if `--send` is given, now or in an earlier deployment."""
 
 
 def decide_in_place(
@@ -115,9 +118,12 @@ def decide_in_place(
     *,
     is_alone: bool = False,
 ) -> Decision | None:
-    """Decide on the server, where the content does not matter. `binds` are the bind mounts of all services. None if the
-    stack has something else for this path, which `decide` protects. is_alone: on a single server, files stay mounted,
-    so that programs can reload them."""
+    """Decide what a path becomes when the command runs on the server, where the path's content does not matter. Returns
+    None if the stack already has something else for this path, such as a volume, which `decide` protects.
+
+    `binds` are the bind mounts of all services. is_alone: on a single server, files stay mounted, so that programs can
+    reload them.
+    """
     mounted = _mounted_from(path, deployed)
     is_file = os.path.isfile(path.source)
     if path.volume in deployed.volumes and not is_file and not mounted:
@@ -142,8 +148,8 @@ def decide_in_place(
 def decide_to_deliver(
     path: RelativePath, deployed: Deployed, binds: Sequence[Bind], others: Mapping[str, Sequence[str]]
 ) -> Decision | None:
-    """Decide on a file of which `up` has mounted the server's copy. Only a config can deliver this one. None for all
-    other paths."""
+    """Decide to send a local file as a config if `up` has so far mounted the server's copy of it, because only a config
+    can deliver the local version. Returns None for all other paths."""
     mounted = _mounted_from(path, deployed)
     is_copy = mounted and path.source not in mounted.values() and os.path.isfile(path.source)
     if is_copy and all(deployed.services[name].get("like_compose") for name in mounted):
@@ -165,7 +171,7 @@ def _can_travel(path: RelativePath, binds: Sequence[Bind], others: Mapping[str, 
 
 
 def decide_to_send(path: RelativePath, others: Mapping[str, Sequence[str]]) -> Decision:
-    """Decide on a path of which the user has said that it contains settings."""
+    """Decide what becomes of a path that the user has declared to contain settings."""
     content = local_content(Path(path.source), _mounted_over(path, others))
     if not content.files:
         return Decision("refused", f"{content.obstacle or f'is {content.kind}'}, so it cannot be sent; omit --send")
@@ -181,7 +187,8 @@ def decide(
     options: PathOptions,
 ) -> Decision:
     """Decide what a relative path becomes. `others` are, by service, the targets of all its mounts, configs and
-    secrets. Where data is already wins over what is on this machine, so that every checkout decides the same."""
+    secrets. The place where the data already is takes precedence over the files on this machine, so that every checkout
+    reaches the same decision."""
     mounted = _mounted_from(path, deployed)
     has_volume = path.volume in deployed.volumes
     is_running = any(deployed.services[name].get("running") or tied_nodes(deployed.services[name]) for name in mounted)
@@ -271,7 +278,8 @@ def holds_settings(path: RelativePath) -> bool:
 
 
 def _is_written(path: RelativePath, content: LocalContent) -> bool:
-    """Guess whether replicas write to a path that they may write to. An empty file was created for that."""
+    """Guess whether replicas actually write to a path that is mounted as writable. An empty file is assumed to have
+    been created for them to write to."""
     if any(file.is_data for file in content.files):
         return True
     if content.kind == "file":
@@ -306,7 +314,8 @@ def _below(target: str, paths: Sequence[str]) -> Iterator[str]:
 
 
 def _was_sent(path: RelativePath, deployed: Deployed, others: Mapping[str, Sequence[str]]) -> bool:
-    """Check whether the stack has files there that do not come from anywhere else."""
+    """Check whether the deployed stack has configs or secrets at this path's targets that no other mount or entry
+    accounts for."""
     for bind in path.binds:
         mounts = deployed.parts(bind.service, "volumes")
         if any(mount["target"] == bind.target and mount.get("type") != "tmpfs" for mount in mounts):

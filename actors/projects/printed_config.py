@@ -35,7 +35,8 @@ def parse_config(output: str, label: str) -> Any:
 
 
 def without_escapes(output: str) -> str:
-    """Undo the doubling of dollar signs, with which Compose makes its output readable again."""
+    """Undo the doubling of dollar signs, which Compose applies so that its output can be read as a Compose file
+    again."""
     return output.replace("$$", "$")
 
 
@@ -45,7 +46,7 @@ def may_lack_line_breaks(output: str) -> bool:
 
 
 def restore_line_breaks(value: Any, from_json: Any) -> Any:
-    """Return the value with the line breaks that begin its texts in the JSON output."""
+    """Restore the leading line breaks of the strings in `value`, by comparing them with the JSON output."""
     match value, from_json:
         case dict(), dict():
             return {key: restore_line_breaks(item, from_json.get(key)) for key, item in value.items()}

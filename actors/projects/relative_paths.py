@@ -1,4 +1,4 @@
-"""Replaces mounts of relative paths that do not stay in place by what their author meant (`path_decisions.py`)."""
+"""Replaces the relative paths that are not mounted in place with volumes or configs (see `path_decisions.py`)."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from .path_decisions import (
 from .secrets import definition_of
 
 MAX_REQUEST_BYTES = 1 << 20
-"""What a server accepts."""
+"""The maximum size of a request that a server accepts."""
 
 
 class Replaced(NamedTuple):
@@ -53,7 +53,7 @@ class ServerMounts(NamedTuple):
 
 
 AskAboutMounts = Callable[[list[str], list[str]], ServerMounts | None]
-"""Takes paths and the names of volumes. If it returns None, the document stays as it is."""
+"""Asks the server about the given paths and volume names. If it returns None, the document stays as it is."""
 
 
 def as_on_new_server(paths: list[str], volumes: list[str]) -> ServerMounts:
@@ -69,8 +69,8 @@ def replace_relative_paths(
     services: Mapping[str, Any],
     options: PathOptions,
 ) -> Replaced:
-    """Change the document, whose `relative` sources were written as these paths. `services` are the deployed ones.
-    Raises WrongFile."""
+    """Replace the mounts of relative paths in the document, which is modified in place. `relative` maps their sources
+    to the paths written in the file. `services` are the deployed services. Raises WrongFile."""
     paths = _paths(document, relative)
     for source in sorted(options.send.difference(path.source for path in paths)):
         known = ", ".join(path.shown for path in paths) or "none"

@@ -13,7 +13,8 @@ from .home import expand_home
 
 
 def add_profiles(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) -> None:
-    """Replace the names of files in `security_opt`, which are relative to this folder. Raises WrongFile."""
+    """Replace the file names in `security_opt` with the profiles that the files contain. The names are relative to
+    `folder`. Raises WrongFile."""
     for name, service in document["services"].items():
         options = service.get("security_opt") if isinstance(service, dict) else None
         if isinstance(options, list):

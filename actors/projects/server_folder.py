@@ -12,7 +12,8 @@ from pathlib import Path
 from ..storage.text_files import read_text
 
 _OWN_FILES = ("0/home.json", "0@home", ".runtimes/id")
-"""Many programs keep a `lock` in their data directory, but none has one of these beside it."""
+"""Files that identify a server's data directory. Many programs keep a `lock` in their data directory, but no other has
+one of these files beside it."""
 
 
 def is_server_folder(folder: Path, environ: Mapping[str, str]) -> bool:

@@ -34,7 +34,8 @@ class ServerHost(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_here(self) -> bool:
-        """Whether the host is this machine, and this user may change its files. Other hosts have another ID there."""
+        """Whether the host is this machine, and this user may change its files. On any other machine, the folder would
+        contain a different ID."""
         if not self.folder or not os.access(self.folder, os.W_OK):
             return False
         try:

@@ -49,8 +49,8 @@ def read_for_simulation(
 
 
 def use_paths_in_place(loaded: Loaded, stack: str, folder: Path) -> tuple[str, list[str]]:
-    """Settle the images and relative paths of a document as on a server. Returns a note about the paths, and the
-    services that have to stay on that server. Raises WrongFile."""
+    """Resolve the image names and relative paths of a document as `up` does on a server. Returns a note about the
+    paths, and the services that have to stay on that server. Raises WrongFile."""
     name_images(loaded.document, stack)
     services = loaded.document["services"]
     elsewhere = frozenset([name for name, service in services.items() if spans_hosts(service)])

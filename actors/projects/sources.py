@@ -1,4 +1,4 @@
-"""Where Compose files and their variables come from, and which variables are not for them.
+"""Where Compose files and their variables come from, and which variables are withheld from them.
 
 The environment also tells this client where the server is (`DEFAULT_HOST`, `PORT`) and what its token is (`TOKEN`),
 and so does the `.env` beside the server's data. A Compose file with `${PORT:-3000}` means the port of its application,
@@ -62,7 +62,8 @@ class Sources(NamedTuple):
         return [word for pair in pairs for word in pair]
 
     def variable(self, name: str) -> str:
-        """Look up a variable that selects the files. This cannot use `environment`, which depends on them."""
+        """Look up a variable that selects the Compose files. This cannot use `environment`, which depends on those
+        files."""
         return dict(self.variables).get(name, os.environ.get(name, ""))
 
     def environment(self) -> dict[str, str]:
@@ -80,9 +81,9 @@ def project_name(stack: str) -> str:
 
 
 def withheld_variables(environ: Mapping[str, str], url: str = "") -> tuple[str, ...]:
-    """List the variables that say where the server is and what its token is. If `url` or RAFTYARD_API names another
-    server than DEFAULT_HOST and PORT, these are meant for the Compose file; and so is TOKEN beside another
-    RAFTYARD_TOKEN."""
+    """List the variables that are withheld from Compose files, because they say where the server is and what its token
+    is. If `url` or RAFTYARD_API names a different server than DEFAULT_HOST and PORT do, these two are meant for the
+    Compose file, and are not withheld. The same applies to TOKEN if RAFTYARD_TOKEN has a different value."""
     url = url or environ.get("RAFTYARD_API", "")
     if url.startswith("ssh://"):
         return ()
@@ -98,8 +99,9 @@ def withheld_variables(environ: Mapping[str, str], url: str = "") -> tuple[str, 
 
 @contextmanager
 def readable(sources: Sources) -> Iterator[Sources]:
-    """Replace variable files that Compose would misread by UTF-8 copies (PowerShell writes UTF-16, and old Macs used
-    other line breaks), as well as files that contain settings of the server. Raises WrongFile."""
+    """Yield the sources with temporary UTF-8 copies of their variable files if Compose would misread the originals
+    (PowerShell writes UTF-16, and old Macs used other line breaks), or if they contain settings of the server, which
+    the copies omit. Raises WrongFile."""
     files = variable_files(sources)
     try:
         contents = [file.read_bytes() for file in files]
@@ -199,7 +201,8 @@ def _usual_files(sources: Sources) -> list[list[Path]]:
 
 
 def select_paths(sources: Sources, paths: Sequence[Path]) -> Sources:
-    """Have the sources read these files, or one directory as `up` does when it runs there. Raises WrongFile."""
+    """Return sources that read these files or, given a single directory, the files that `up` would read in it. Raises
+    WrongFile."""
     if not paths:
         raise WrongFile("the list of Compose files is empty; name a file or a directory")
     paths = [Path(os.path.abspath(path)) for path in paths]

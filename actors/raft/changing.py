@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 def on_add_learner(raft: "Raft", event: AddLearner) -> None:
-    """A new member starts as a learner, because nothing should wait for it while it has no data (§4.2.1)."""
+    """Add a member as a learner, so that nothing has to wait for it while it has no data (§4.2.1)."""
     now = raft.membership
     reason = _objection(raft)
     if not reason and event.member in now.members:
@@ -61,7 +61,8 @@ def on_remove_member(raft: "Raft", event: RemoveMember) -> None:
 
 
 def on_change_membership(raft: "Raft", event: ChangeMembership) -> None:
-    """§4.3: if more than one voter changes, the old and the new set decide together until that is committed."""
+    """Change the membership to the requested one. If more than one voter changes, the old and the new voters decide
+    together until the change is committed (§4.3)."""
     now = raft.membership
     reason = _objection(raft) or _objection_to_set(raft, event)
     changed = [voter for voter in now.voters + event.voters if (voter in now.voters) != (voter in event.voters)]
@@ -89,7 +90,8 @@ def _objection_to_set(raft: "Raft", event: ChangeMembership) -> str:
 
 
 def leave_joint(raft: "Raft") -> None:
-    """The joint membership is committed, so the new voters can decide alone. The current leader proposes that."""
+    """Once the joint membership is committed, propose the final one, in which the new voters decide alone. Whichever
+    member leads at that time does this."""
     joint = raft.membership
     if joint.outgoing and joint.index <= raft.commit_index and raft.has_committed_own_term:
         _append_membership(raft, Membership(voters=joint.voters, learners=joint.learners))
@@ -136,14 +138,15 @@ def _without(members: tuple[str, ...], member: str) -> tuple[str, ...]:
 
 
 def is_caught_up(raft: "Raft", progress: Progress) -> bool:
-    """Whether a member has nearly caught up and knows who votes. Otherwise, it would have a vote but grant none."""
+    """Whether a member has nearly caught up and knows who votes. Otherwise, it would count as a voter, but would refuse
+    every request for its vote."""
     if progress.state is not ProgressState.REPLICATE or progress.match < raft.membership.index:
         return False
     return raft.log.last_index - progress.match <= raft.config.caught_up_entries
 
 
 def enter(raft: "Raft", membership: Membership) -> None:
-    """A membership takes effect, either a new one or the previous one after a change was removed from the log."""
+    """Put a membership into effect: either a new one, or the previous one after a change was removed from the log."""
     raft.membership = membership
     raft.news.append(MembershipChanged(membership=membership))
     if raft.role is LEADER:
@@ -159,7 +162,8 @@ def enter(raft: "Raft", membership: Membership) -> None:
 
 
 def on_membership_committed(raft: "Raft") -> None:
-    """Members that have left are informed once. A leader that has left transfers its leadership (§4.2.2)."""
+    """Finish a committed change of membership. Removed members get one last heartbeat, which informs them. If the
+    leader itself was removed, it transfers its leadership (§4.2.2)."""
     replication.broadcast_heartbeat(raft)
     members = raft.membership.members
     for peer in [peer for peer in raft.peers if peer not in members]:
@@ -176,7 +180,7 @@ def on_membership_committed(raft: "Raft") -> None:
 TransferRefusal = Literal[
     "", "no leader", "not leader", "transferring", "already the leader", "not a voter", "no other voter"
 ]
-"""These are codes that other hosts read, not messages."""
+"""The reasons for refusing a transfer. They are codes that other hosts read, not messages for users."""
 
 
 def on_transfer(raft: "Raft", event: TransferLeadership) -> None:
@@ -213,7 +217,8 @@ def _objection_to_transfer(raft: "Raft", target: str | None) -> TransferRefusal:
 
 
 def hand_over_if_ready(raft: "Raft") -> None:
-    """The target starts an election as soon as it has our complete log. Until then, it receives the missing entries."""
+    """Tell the target of a transfer to start an election, if it has our complete log. Until then, it receives the
+    missing entries."""
     target = raft.transfer_target
     if target is None or raft.transfer_sent:
         return
@@ -224,15 +229,15 @@ def hand_over_if_ready(raft: "Raft") -> None:
 
 
 def abort_transfer(raft: "Raft") -> None:
-    """The target did not take over within an election timeout, so this leader continues."""
+    """Give up a transfer whose target did not take over within an election timeout. This member remains the leader."""
     raft.transfer_target = None
     raft.give_up_ns = NEVER_NS
     roles.refuse(raft, raft.transfer_ref, "transfer timed out")
 
 
 def furthest_voter(raft: "Raft") -> str | None:
-    """The voter with the longest log. Among equal ones, the requested one, then the one that responded last, then the
-    first."""
+    """Return the other voter with the longest log. Ties go to the requested target of a transfer, then to the voter
+    that responded last, then to the first one."""
     best: str | None = None
     best_rank = (-1, False, 0)
     for voter in raft.membership.voters:

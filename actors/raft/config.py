@@ -37,17 +37,17 @@ class RaftConfig(msgspec.Struct, frozen=True, kw_only=True):
     leader transfers its leadership, once. If no other voter takes over, it continues."""
     max_snapshot_inflight_bytes: int = 1 << 20
     snapshot_chunk_bytes: int = 256 << 10
-    """The maximum part of a snapshot in flight to one follower, and the maximum size of a message."""
+    """The maximum number of a snapshot's bytes in flight to one follower, and the maximum size of one chunk."""
     snapshot_entries: int = 10_000
     snapshot_bytes: int = 64 << 20
     """A snapshot is due after applying this much since the last one. At four times this amount, it is taken even if a
     follower is still receiving the last one and has to start again."""
     keep_entries: int = 2_000
     keep_bytes: int = 16 << 20
-    """The number of entries that are kept before a snapshot, if their payloads have at most this total size. A
-    follower that lacks no more needs no snapshot."""
+    """The number of entries before a snapshot that stay in the log, and the limit for the total size of their payloads.
+    A follower that lacks only these entries needs no snapshot."""
     caught_up_entries: int = 256
-    """A learner that lacks no more than this can become a voter."""
+    """A learner can become a voter if it lacks at most this many entries."""
 
     def __post_init__(self) -> None:
         if not 0 < self.heartbeat_ms < self.election_min_ms <= self.election_max_ms:
@@ -65,5 +65,6 @@ class RaftConfig(msgspec.Struct, frozen=True, kw_only=True):
 
 
 RAFT_BETWEEN_HOSTS = RaftConfig(heartbeat_ms=500, election_min_ms=1_400, election_max_ms=2_000)
-"""Real replicas compete with their server for the processors, so heartbeats are rare, and may be 0.9 s late. A leader
-whose process ends is still replaced at once, because its connections close."""
+"""The settings for clusters that span hosts. Real replicas compete with their server for the processors, so heartbeats
+are infrequent, and may be 0.9 s late. A leader whose process ends is still replaced at once, because its connections
+close."""

@@ -192,8 +192,9 @@ class Raft:
         now_ns: int,
         saves_at_once: bool = False,
     ) -> None:
-        """With `saves_at_once`, the caller makes each write durable before it does anything else. The write then counts
-        within its own step, and the caller does not report its `done`."""
+        """Create a member from its stored data. With `saves_at_once`, the caller promises to make each write durable
+        before it does anything else. A write then counts as durable within the step that requests it, and the caller
+        does not report its `done` event."""
         self.member = member
         self.cluster = cluster
         self.incarnation = incarnation
@@ -379,8 +380,8 @@ class Raft:
         return contact.heard_ns if contact is not None else None
 
     def informed_ns(self) -> int | None:
-        """Return when this member was last known to be up to date. A leader is while it has a quorum, and any other
-        member while it hears from a leader. None if that has not happened since it started."""
+        """Return when this member was last known to be up to date. A leader is up to date while it has a quorum, and
+        any other member while it hears from a leader. Returns None if it has not been up to date since it started."""
         if self.role is LEADER:
             return replication.quorum_heard_ns(self)
         informed_ns = max(self.heard_leader_ns, self.led_until_ns)
@@ -543,7 +544,8 @@ class Raft:
         return Ready(persist=persist, send=now, send_after_durable=later, apply=apply, deadline_ns=deadline)
 
     def _persist_at_once(self) -> Persist:
-        """The caller saves before it sends or applies anything, so writes count within the step."""
+        """Return this step's write, and treat it as durable already, because the caller saves it before sending or
+        applying anything."""
         if self.role is CANDIDATE:
             elections.count_own_vote(self)
         log = self.log

@@ -29,7 +29,8 @@ if TYPE_CHECKING:
 
 
 def first_deadline(raft: "Raft") -> int:
-    """A single voter does not have to wait for others. A member without a vote never starts an election."""
+    """Return the first election deadline after a start. A sole voter starts its election immediately, because it need
+    not wait for others. A member without a vote never starts one."""
     if raft.role is Role.LEARNER:
         return NEVER_NS
     # The previous leader may still lead under the membership before, with a lease that this member has forgotten.
@@ -41,7 +42,8 @@ def first_deadline(raft: "Raft") -> int:
 
 
 def on_forget_leader(raft: "Raft", event: ForgetLeader) -> None:
-    """Only a follower has a leader to forget. A lease is respected until its end in any case."""
+    """Forget the current leader, and start a pre-vote if the event asks for a campaign. This does nothing if there is
+    no leader or this member leads, or with lease reads, because a lease is always respected until it ends."""
     if raft.leader in (None, raft.member) or raft.config.lease_reads:
         return
     if event.campaign and raft.role is Role.FOLLOWER and raft.config.pre_vote:
@@ -52,7 +54,7 @@ def on_forget_leader(raft: "Raft", event: ForgetLeader) -> None:
 
 
 def on_silence(raft: "Raft") -> None:
-    """No leader was heard from for too long, or an election failed."""
+    """Handle an election timeout: no leader was heard from for too long, or an election has failed."""
     if raft.role is Role.LEARNER:
         raft.timer_ns = NEVER_NS
         know_leader(raft, None)
@@ -63,8 +65,8 @@ def on_silence(raft: "Raft") -> None:
 
 
 def ask_for_pre_votes(raft: "Raft") -> None:
-    """§9.6: only increase the term if a majority would vote for this member. Asking disturbs nobody, so ask again
-    soon."""
+    """Start a round of pre-votes, so that the term only increases if a majority would vote for this member (§9.6).
+    Pre-votes disturb nobody, so the next round is scheduled soon."""
     become_pre_candidate(raft)
     raft.ask_round += 1
     raft.timer_ns = _soon(raft)
@@ -108,7 +110,7 @@ def campaign(raft: "Raft", transfer: bool) -> None:
 
 
 def count_own_vote(raft: "Raft") -> None:
-    """The storage of a candidate has caught up, so its own vote counts."""
+    """Count a candidate's own vote, once its term and vote are durable."""
     if not raft.is_pre_voting and raft.done_sequence >= raft.hard_sequence:
         raft.votes[raft.member] = True
         _count_votes(raft)
@@ -133,7 +135,8 @@ def settle_term(raft: "Raft", message: Any) -> bool:
 
 
 def _answer_older_term(raft: "Raft", message: Any) -> None:
-    """The sender learns the newer term. Without an answer, a member with a higher term would be excluded forever."""
+    """Reject a message from an older term, so that its sender learns the newer one. Without an answer, a member with a
+    higher term would be excluded forever."""
     # This says nothing about the logs, and rejects index 0, which every leader ignores: when it arrives, the sender
     # may lead again in the term of this answer, and would otherwise misinterpret the index.
     if type(message) is Append or type(message) is InstallSnapshot:
@@ -190,8 +193,8 @@ def on_pre_vote_reply(raft: "Raft", message: PreVoteReply) -> None:
 
 
 def on_vote_request(raft: "Raft", message: VoteRequest) -> None:
-    """§3.4, §3.6.1: one vote per term, for a log that is at least as up to date. A repeated request gets the same
-    answer."""
+    """Grant or refuse a vote (§3.4, §3.6.1). A member votes once per term, and only for a log that is at least as up to
+    date as its own. A repeated request gets the same answer."""
     # A member whose term has increased through another message still has to respect the leader of the older term.
     bound = not message.transfer and _hears_leader(raft)
     free = raft.voted_for == message.sender or (raft.voted_for is None and raft.leader is None and not bound)
@@ -231,7 +234,7 @@ def on_vote_reply(raft: "Raft", message: VoteReply) -> None:
 
 
 def on_timeout_now(raft: "Raft", message: TimeoutNow) -> None:
-    """§3.10: the leader requested this election, so neither a timeout nor a pre-vote is necessary."""
+    """Start the election that the leader has requested, without a timeout or a pre-vote (§3.10)."""
     if raft.role is Role.FOLLOWER and raft.leader in (None, message.sender):
         campaign(raft, transfer=True)
 
@@ -256,7 +259,8 @@ def _count_votes(raft: "Raft") -> None:
 
 
 def _hears_leader(raft: "Raft") -> bool:
-    """Leader stickiness (§4.2.3, §6.2): members that heard from a leader within the minimum timeout do not vote."""
+    """Whether this member leads, or has heard from a leader within the minimum election timeout, and so must not vote
+    (leader stickiness, §4.2.3, §6.2)."""
     if not raft.config.check_quorum:
         return False
     if raft.role is Role.LEADER:

@@ -11,13 +11,13 @@ import msgspec
 from .membership import Membership
 
 NEVER_NS = 2**62
-"""A deadline that never comes: a member that waits to be added has nothing to do by itself."""
+"""A deadline that is never reached, as for a member that waits to be added and has nothing to do until then."""
 
 NO_OP = b""
 """The payload of the entry with which a leader starts its term (§6.4)."""
 
 MEMBERSHIP_PREFIX = b"\x00"
-"""The first byte of membership changes, with which payloads of applications never start."""
+"""The first byte of a membership change. An application's payloads never start with it."""
 
 FIRST_APPLICATION = b"\x01"
 """The lowest payload that is not empty and not a membership change: see `is_application`."""
@@ -95,7 +95,7 @@ class Append(Message, frozen=True, kw_only=True, gc=False, array_like=True, tag=
 class AppendReply(Message, frozen=True, kw_only=True, gc=False, array_like=True, tag=True):
     success: bool
     match: int
-    """If successful, everything up to here matches the leader's log and is durable. Otherwise, the rejected
+    """On success, the index up to which the log matches the leader's and is durable. On failure, the rejected
     prev_index."""
     round: int
     hint_index: int = 0
@@ -135,7 +135,8 @@ class TimeoutNow(Message, frozen=True, kw_only=True, gc=False, array_like=True, 
 
 
 class ForwardedProposal(Message, frozen=True, kw_only=True, gc=False, array_like=True, tag=True):
-    """This and its reply are ignored, and no version sends them. They only remain in the format of messages."""
+    """An unused message: no version sends it or its reply, and both are ignored. They only remain because they are part
+    of the message format."""
 
     payloads: tuple[bytes, ...]
     ref: int
@@ -183,7 +184,7 @@ PeerMessage = (
 
 
 class DeadlineReached(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """Time has passed. Additional calls are harmless."""
+    """Tells the member that time has passed. Extra events of this kind are harmless."""
 
 
 class Propose(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -195,7 +196,8 @@ class Propose(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class ReadRequest(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """Asks from which index on a read of the applied state is linearizable. Answered by ReadReady or ReadFailed."""
+    """Asks which index must be applied before a read of the state is linearizable. Answered by ReadReady or
+    ReadFailed."""
 
     ref: int
 
@@ -211,9 +213,10 @@ class StorageDone(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class SnapshotTaken(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """The machine as it was after the entry at index is durable, and the storage has forgotten entries below keep_from.
+    """A snapshot of the state machine after the entry at `index` is durable, and the storage has deleted the entries
+    below `keep_from`.
 
-    `Raft.snapshot_at(index)` makes one.
+    `Raft.snapshot_at(index)` creates this event.
     """
 
     index: int
@@ -223,7 +226,7 @@ class SnapshotTaken(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The membership at index."""
     keep_from: int
     incarnation: int
-    """The incarnation that took the snapshot. Writes of earlier ones do not belong to this one."""
+    """The incarnation that took the snapshot. The event is ignored if it comes from an earlier incarnation."""
 
 
 class SnapshotInstalled(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -262,8 +265,8 @@ class RemoveMember(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class ChangeMembership(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """Change the membership to exactly these. Several voters change at once through joint consensus (§4.3), and a new
-    voter starts as a learner.
+    """Change the membership to exactly these voters and learners. Several voters change at once through joint consensus
+    (§4.3), and a new voter must be a learner first.
 
     Accepted means that the change has started. It completes by itself, under this leader or a later one.
     """
@@ -339,7 +342,8 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
 
 class SnapshotChunkRequest(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """Read this part of the own snapshot at index for that peer, and pass a SnapshotChunk to `step`."""
+    """Asks the caller to read a part of this member's snapshot at `index` for `peer`, and to pass it to `step` as a
+    SnapshotChunk."""
 
     peer: str
     index: int
@@ -440,4 +444,4 @@ class Ready(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     chunks: tuple[SnapshotChunkRequest, ...] = ()
     deadline_ns: int
     tells: bool = False
-    """Whether 1., 6. or 7. contain anything, which is rare."""
+    """Whether there is anything to do for items 1, 6 or 7 above, which is rare."""

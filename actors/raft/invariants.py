@@ -49,7 +49,7 @@ class Seen:
         self.last = core.last_index
         self.led_term = 0
         self.hard_state = hard_state
-        """The durable snapshot."""
+        """The member's durable term and vote."""
         self.writes: list[tuple[int, HardState, tuple[Any, ...]]] = []
         """Writes in progress, with the messages that wait for them."""
         self.acks: deque[tuple[int, int, int]] = deque()
@@ -73,7 +73,8 @@ class Invariants:
         self.states: dict[int, tuple[str, bytes]] = {}
         self._appended: tuple[int, int, tuple[int, ...], tuple[bytes, ...]] = (0, 0, (), ())
         self._handed: tuple[int, tuple[int, ...], tuple[bytes, ...]] = (0, (), ())
-        """The last checked parts. Members usually append and apply the same ones, one member after the other."""
+        """The batches of entries that were checked last. Members usually append and apply the same batches one after
+        the other, so these need not be checked again."""
         self.steps = 0
 
     @property
@@ -119,12 +120,12 @@ class Invariants:
             self._in_order(core)
 
     def forget(self, member: str) -> None:
-        """The storage of the member was deleted on purpose, so it is a new one."""
+        """Forget a member whose storage was deleted on purpose, so that it counts as a new member."""
         self.seen.pop(member, None)
 
     def check_state(self, member: str, index: int, digest: bytes) -> None:
-        """State machine safety from the perspective of the application: equal states, including sessions, after the
-        same entries."""
+        """Check state machine safety from the application's perspective: after the same entries, all members have equal
+        states, including their sessions."""
         first, known = self.states.setdefault(index, (member, digest))
         if known != digest:
             self._broken("equal states", member, f"state after {index} differs from {first}'s")
@@ -204,7 +205,8 @@ class Invariants:
     def _register(
         self, core: Raft, before: int, first: int, terms: tuple[int, ...], payloads: tuple[bytes, ...]
     ) -> None:
-        """§3.5 Log Matching: entries with the same index and term are equal and have the same history."""
+        """Record these entries, and check Log Matching (§3.5): entries with the same index and term are equal and have
+        the same history."""
         appended = before, first, terms, payloads
         if appended == self._appended:
             return
@@ -220,7 +222,8 @@ class Invariants:
         self._appended = appended
 
     def _membership_is_the_logs(self, core: Raft) -> None:
-        """§4.1: the last membership in the log is in effect. If it is overwritten, the previous one is."""
+        """Check that the membership in effect is an entry of the log (§4.1). The last membership in the log applies, or
+        the previous one if that was overwritten."""
         index = core.membership.index
         payloads = core.entries(index, index + 1)[1]
         if not payloads or payloads[0][:1] != b"\x00":
@@ -229,8 +232,8 @@ class Invariants:
     # --- Snapshots ---
 
     def _in_order(self, core: Raft) -> None:
-        """Purged <= snapshot <= applied <= commit <= last. While a snapshot is being installed, the log is ahead of
-        it."""
+        """Check that purged <= snapshot <= applied <= commit <= last. While a snapshot is being installed, the log may
+        be purged beyond the last durable snapshot."""
         purged, last = core.log.base_index, core.log.last_index
         snapshot = core.snapshot.index if core.snapshot is not None else 0
         if (
@@ -278,7 +281,7 @@ class Invariants:
         seen.commit = commit
 
     def _is_on_quorum(self, core: Raft, index: int) -> bool:
-        """The entry is durable on a quorum of the current membership."""
+        """Whether the entry at `index` is durable on a quorum of the current membership."""
         term, members = core.log.term_at(index), self.seen
         membership = core.membership
         for voters in (membership.voters, membership.outgoing):
@@ -355,7 +358,7 @@ class Invariants:
                 seen.acks.append((persist.done.sequence, message.term, message.match))
 
     def _check_vote(self, core: Raft, message: Any) -> None:
-        """§3.4: at most one vote per term, including the own one."""
+        """Check that a member votes at most once per term, including a vote for itself (§3.4)."""
         kind = type(message)
         if kind is VoteRequest:
             candidate = core.member

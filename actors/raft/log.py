@@ -94,8 +94,8 @@ class Log:
         return self.base_index + bisect_right(self._terms, term, 0, stop)
 
     def first_of_last(self, index: int, entries: int, size: int) -> int:
-        """The start of the longest sequence of entries that ends at index and does not exceed this number of entries,
-        or this total size of payloads. index + 1 if there is none."""
+        """Return the first index of the longest sequence that ends at `index`, has at most `entries` entries, and whose
+        payloads total at most `size` bytes. Returns index + 1 if not even one entry fits."""
         payloads, stop = self._payloads, index - self.base_index
         first = max(stop - entries, 0)
         for position in range(stop - 1, first - 1, -1):

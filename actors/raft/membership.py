@@ -6,7 +6,7 @@ import msgspec
 
 
 def member_id(name: str, life: str) -> str:
-    """The ID of a member that started with an empty disk, under a name that others may have had before.
+    """Return the ID of a member that started with an empty disk, under a name that other members may have had before.
 
     For the consensus, it is a new member: it has acknowledged nothing, so it must not be confused with its
     predecessor. `life` is different for each of them. The first members of a cluster have none, and their IDs are
@@ -26,15 +26,15 @@ _LIFE = "#"
 
 
 class Membership(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """A configuration (§4): the IDs of members (`member_id`). It takes effect as soon as its entry is in the log, at
-    `index`; 0: from the start."""
+    """A configuration (§4), which lists the IDs of members (see `member_id`). It takes effect as soon as its entry is
+    in the log. `index` is the index of that entry, or 0 for the initial configuration."""
 
     voters: tuple[str, ...] = ()
     outgoing: tuple[str, ...] = ()
     """The old voters while two sets of voters decide together (joint consensus, §4.3). Otherwise empty."""
     learners: tuple[str, ...] = ()
-    """Members that become learners at the end of a joint change. Until then, outgoing voters in this list still vote.
-    """
+    """The members without a vote. During a joint change, this includes outgoing voters that will become learners, and
+    that still vote until the change ends."""
     index: int = 0
 
     @property

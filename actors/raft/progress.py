@@ -24,11 +24,12 @@ class Sending:
     def __init__(self, index: int, now_ns: int) -> None:
         self.index = index
         self.total = -1
-        """Not known before the first part was read."""
+        """The size of the snapshot, or -1 until its first part has been read."""
         self.received = 0
         """What has arrived from the beginning without a gap."""
         self.asked = 0
-        """What was read and sent. Parts between the two are in flight."""
+        """How many bytes have been requested from the caller for sending. Those between `received` and this offset are
+        in flight."""
         self.moved_ns = now_ns
         """When `received` last increased, or the parts were last sent again."""
 
@@ -77,7 +78,8 @@ class Progress:
         self.inflight_bytes += size
 
     def acknowledged(self, match: int) -> None:
-        """Everything up to match has arrived. Answers may be late or duplicated, so this never decreases."""
+        """Record that the member has all entries up to `match`. Answers may be late or duplicated, so `match` must
+        never decrease."""
         self.match = match
         if self.next <= match:
             self.next = match + 1
@@ -88,7 +90,7 @@ class Progress:
             self.inflight_bytes -= inflight.popleft()[1]
 
     def send_snapshot(self, index: int, now_ns: int) -> Sending:
-        """Start with a snapshot, or with a newer one, which makes the parts of the previous one useless."""
+        """Start sending a snapshot. If an older one was being sent, its parts are discarded."""
         self.state = ProgressState.SNAPSHOT
         self.clear_inflight()
         self.snapshot = sending = Sending(index, now_ns)
@@ -107,7 +109,7 @@ class Progress:
         self.clear_inflight()
 
     def forget(self) -> None:
-        """The member has restarted, and may have lost what it had."""
+        """Reset the progress of a member that has restarted, because it may have lost entries."""
         self.match = 0
         self.probe(self.next)
 

@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 
 
 class Reads:
-    """The waiting reads. They belong to (member, its batch number), or to (None, ref) for reads on this member."""
+    """The reads that wait for an index. Each is identified by (member, its batch number), or by (None, ref) if it was
+    requested on this member."""
 
     __slots__ = ("waiting", "confirming", "index", "round", "asked", "unasked", "batch")
 
@@ -27,14 +28,16 @@ class Reads:
         """The index for the reads that are being confirmed, which is known when their round starts."""
         self.round = 0
         self.asked: tuple[int, ...] = ()
-        """The reads of a follower whose question was sent to the leader, and those for the next question."""
+        """On a follower: the reads that it has asked the leader about. `unasked` holds the reads for its next
+        request."""
         self.unasked: list[int] = []
         # Incarnations never share numbers, so a late answer to an earlier one is ignored.
         self.batch = incarnation << 32
 
 
 class Lease:
-    """Until when no other leader can be elected, because a quorum has heard from this one and does not vote (§6.4.1).
+    """The time during which no other leader can be elected, because a quorum has heard from this leader and refuses to
+    vote (§6.4.1).
 
     It is measured from the time when a round was sent, not from its answers, because the voters' timeouts may start
     then.
@@ -86,9 +89,10 @@ def _wait(raft: "Raft", asker: str | None, number: int) -> None:
 
 
 def start_round(raft: "Raft") -> None:
-    """Ask all members at once whether this one still leads, for all waiting reads.
+    """Start a round of heartbeats that confirms, for all waiting reads at once, that this member still leads.
 
-    A new leader does not know what was committed before it until an entry of its own is (§6.4), so it waits for that.
+    A new leader does not know what was committed before its term until an entry of its own is committed (§6.4), so it
+    waits for that first.
     """
     reads = raft.reads
     if not reads.waiting or reads.confirming or not raft.has_committed_own_term:
@@ -108,7 +112,7 @@ def start_round(raft: "Raft") -> None:
 
 
 def number_round(raft: "Raft") -> None:
-    """With leases, every round of heartbeats has a number, and is stored until a quorum has answered it."""
+    """Number a new round of heartbeats for the lease, and remember when it was sent until a quorum has answered it."""
     raft.round += 1
     raft.lease.rounds.append((raft.round, raft.now_ns))
     if raft.membership.is_quorum((raft.member,)):
@@ -116,7 +120,8 @@ def number_round(raft: "Raft") -> None:
 
 
 def confirm(raft: "Raft") -> None:
-    """A quorum has answered the round, so there was no other leader when it started."""
+    """Answer the reads that are being confirmed, once a quorum has answered their round. That proves that there was no
+    other leader when the round started."""
     reads = raft.reads
     if raft.config.lease_reads:
         raft.lease.answered(_answered_round(raft))
@@ -152,7 +157,7 @@ def _answer(raft: "Raft", asker: str | None, number: int, index: int) -> None:
 
 
 def fail_as_leader(raft: "Raft", leader: str | None) -> None:
-    """This member no longer leads, so unconfirmed reads fail."""
+    """Fail all unconfirmed reads, because this member no longer leads."""
     reads = raft.reads
     for asker, number in reads.confirming + reads.waiting:
         if asker is None:
@@ -184,7 +189,8 @@ def _ask_leader(raft: "Raft") -> None:
 
 
 def on_read_index_reply(raft: "Raft", message: ReadIndexReply) -> None:
-    """The index is sent together with the commit index, so that the read need not wait for the next heartbeat."""
+    """Handle the leader's answer to this member's reads. The read index also advances the commit index, so that the
+    reads need not wait for the next heartbeat."""
     reads = raft.reads
     if message.batch != reads.batch or not reads.asked:
         return
@@ -199,7 +205,7 @@ def on_read_index_reply(raft: "Raft", message: ReadIndexReply) -> None:
 
 
 def give_up(raft: "Raft") -> None:
-    """The question or its answer was lost."""
+    """Fail the reads of a follower, because its request to the leader or the answer was lost."""
     fail_as_follower(raft, "the leader did not answer")
 
 

@@ -22,7 +22,8 @@ ENTRY_OVERHEAD = 64
 
 
 def on_propose(raft: "Raft", event: Propose) -> None:
-    """A leader appends and sends immediately, in parallel with its own write (§10.2.1)."""
+    """Append proposed entries to the leader's log, or refuse them. The leader sends them immediately, in parallel with
+    its own write (§10.2.1)."""
     if raft.role is not LEADER:
         roles.refuse(raft, event.ref, "no leader" if raft.leader is None else "not leader")
         return
@@ -231,7 +232,8 @@ def broadcast_heartbeat(raft: "Raft") -> None:
 
 
 def _send_heartbeats(raft: "Raft") -> None:
-    """Heartbeats are for idle times (figure 3.1): a member that has just received entries has heard from this leader.
+    """Send a heartbeat to each member that has not received entries recently. Heartbeats are only needed in idle times
+    (figure 3.1).
 
     With leases, heartbeats are always sent, because each round renews the lease.
     """
@@ -250,7 +252,8 @@ def _send_heartbeats(raft: "Raft") -> None:
 
 
 def restart_heartbeat(raft: "Raft") -> None:
-    """A leader without other members has nobody to send heartbeats to, and rarely wakes up."""
+    """Schedule the next heartbeat. A leader without other members has nobody to send heartbeats to, so it wakes up less
+    often."""
     beats = 1 if raft.peers or raft.config.lease_reads else 10
     raft.timer_ns = raft.now_ns + beats * raft.config.heartbeat_ms * 1_000_000
 
@@ -278,7 +281,8 @@ def on_leader_deadline(raft: "Raft") -> None:
 
 
 def _has_quorum(raft: "Raft") -> bool:
-    """A leader that could not run for some time has sent fewer heartbeats, so the others have longer to answer them."""
+    """Whether a quorum has answered this leader recently. If the leader could not run for some time, it has sent fewer
+    heartbeats, so the others are given longer to answer."""
     if len(raft.beats) < (raft.beats.maxlen or 0):
         return True
     longest_ns = raft.config.election_max_ms * 1_000_000
@@ -300,8 +304,8 @@ def quorum_heard_ns(raft: "Raft") -> int:
 
 
 def _watch_storage(raft: "Raft", overslept: bool) -> None:
-    """A slow disk is not a failure. If it hangs, the leader transfers its leadership once, and continues if no other
-    member takes over.
+    """Transfer the leadership if the leader's disk hangs; a disk that is merely slow is not a failure. The transfer is
+    tried once, and the leader continues if no other member takes over.
 
     This only happens if the others can elect a leader without this member's vote, which would have to be stored
     first.
@@ -371,7 +375,7 @@ def on_append(raft: "Raft", message: Append) -> None:
 
 
 def hear_leader(raft: "Raft", leader: str) -> None:
-    """A message of the current term's leader has arrived."""
+    """Record that a message from the current term's leader has arrived, and restart the election timeout."""
     if raft.leader != leader:
         roles.become_follower(raft, raft.term, leader, "")
     raft.heard_leader_ns = raft.now_ns
@@ -379,7 +383,7 @@ def hear_leader(raft: "Raft", leader: str) -> None:
 
 
 def learn_commit(raft: "Raft", commit: int) -> None:
-    """A follower only applies a commit index as far as its log is known to match the leader's."""
+    """Advance a follower's commit index, but only as far as its log is known to match the leader's."""
     if commit > raft.verified_index:
         commit = raft.verified_index
     if commit > raft.commit_index:
@@ -401,8 +405,8 @@ def _is_sound(raft: "Raft", message: Append, count: int) -> bool:
 
 
 def _merge(raft: "Raft", message: Append) -> tuple[int, ...]:
-    """The entries overlap with ours. Matching ones are kept, however late the message is. The first conflict and all
-    following ones are replaced.
+    """Merge entries that overlap with our log, and return the terms of the new ones. Matching entries are kept, however
+    late the message is. The first conflicting entry and all following ones are replaced.
 
     §3.6.3: all committed entries are in the log of every later leader, so none of them can conflict.
     """
@@ -451,7 +455,8 @@ def _take_membership(raft: "Raft", payload: bytes, index: int) -> None:
 
 
 def _refuse_append(raft: "Raft", message: Append) -> None:
-    """§3.5, fast backtracking: return our last entry that can match, so that a single question covers a whole term."""
+    """Reject an Append that does not match our log. The reply names our last entry that can match, so that the leader
+    can skip a whole term at once (fast backtracking, §3.5)."""
     hint = raft.log.last_not_after(message.prev_term, message.prev_index - 1)
     raft.out.append(
         AppendReply(
@@ -502,7 +507,8 @@ def on_append_reply(raft: "Raft", message: AppendReply) -> None:
 
 
 def _back_up(raft: "Raft", message: AppendReply, progress: Progress) -> None:
-    """The logs differ before `prev`. Go back to the last entry that can match, by at least one, and try again."""
+    """Handle a rejected Append, which means that the logs differ before `prev`: go back to the last entry that can
+    match, by at least one entry, and try again."""
     prev = message.match
     if prev <= progress.match or prev >= progress.next or progress.state is _SNAPSHOT:
         return
@@ -517,7 +523,7 @@ def _back_up(raft: "Raft", message: AppendReply, progress: Progress) -> None:
 
 
 def advance_commit(raft: "Raft") -> None:
-    """§3.6.2: an entry is committed when it is durable on a quorum. Only entries of the current term are counted."""
+    """Commit the entries that are durable on a quorum (§3.6.2). Only entries of the current term are counted."""
     voters = raft.voter_sets[0]
     if len(voters) == 3:
         # The median without a list, because three voters are the most common case, and this runs for each entry.
@@ -553,8 +559,8 @@ def _commit(raft: "Raft", agreed: int) -> None:
 
 
 def forget_settled(raft: "Raft") -> None:
-    """Entries that are committed and durable here no longer count towards the limit. Others may commit entries that
-    this disk never stores."""
+    """Stop counting entries towards `max_uncommitted_bytes` once they are both committed and durable on this leader.
+    Being committed is not enough, because the others may commit entries that this disk never stores."""
     settled = min(raft.commit_index, raft.durable_index)
     uncommitted = raft.uncommitted
     while uncommitted and uncommitted[0][0] <= settled:

@@ -22,8 +22,8 @@ def role_at_rest(raft: "Raft") -> Role:
 
 
 def settle(raft: "Raft") -> None:
-    """The memberships have changed, or which of them are committed. A learner may now start elections, or a voter no
-    longer."""
+    """Update the role after a membership has changed or has been committed. A learner may become a follower, which can
+    start elections, or the reverse."""
     role = role_at_rest(raft)
     if role is Role.FOLLOWER and raft.role is Role.LEARNER:
         raft.role = role
@@ -82,7 +82,7 @@ def become_pre_candidate(raft: "Raft") -> None:
 
 
 def become_candidate(raft: "Raft") -> None:
-    """Set a new term and the own vote in it, which counts once it is durable."""
+    """Start a new term, and vote for this member in it. The vote counts once it is durable."""
     raft.role = Role.CANDIDATE
     raft.is_pre_voting = False
     raft.term += 1
@@ -94,7 +94,8 @@ def become_candidate(raft: "Raft") -> None:
 
 
 def become_leader(raft: "Raft") -> None:
-    """§3.4, §6.4: a leader starts with an entry of its own, which commits all entries that earlier terms have left."""
+    """Become the leader, and append an empty entry. Committing it also commits all entries that earlier terms have left
+    (§3.4, §6.4)."""
     assert raft.role is Role.CANDIDATE and not raft.is_pre_voting, "only a candidate becomes leader"
     raft.role = Role.LEADER
     raft.votes = {}
@@ -115,7 +116,7 @@ def become_leader(raft: "Raft") -> None:
 
 
 def redraw_deadline(raft: "Raft") -> None:
-    """How long to wait for the leader, drawn again each time (§3.4)."""
+    """Restart the election timeout, with a new random length (§3.4)."""
     raft.timer_ns = raft.now_ns + raft.election_min_ns + int(raft.random.random() * raft.election_range_ns)
 
 

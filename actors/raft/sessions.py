@@ -41,7 +41,8 @@ class Applied(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     session: str
     sequence: int
     answer: bytes = _NOTHING
-    """The result of the state machine, encoded on request, because only one member needs it."""
+    """The result of the state machine, in encoded form. It is only decoded on request, because only one member needs
+    it."""
     duplicate: bool = False
     """The command had already been applied, and this is the original answer."""
     refused: Literal["", "no envelope", "session expired", "another command", "result forgotten"] = ""
@@ -68,9 +69,10 @@ def decode(payload: bytes) -> tuple[str, int, int, bytes]:
 
 
 def encode_time(now_ms: int, number: int = 0) -> bytes:
-    """The log entry that tells sessions for how long the cluster has had a leader. Commands are never empty.
+    """Encode the log entry that tells sessions for how long the cluster has had a leader. It is recognized by its empty
+    command, as real commands are never empty.
 
-    `number`: changes are counted from here, if that is above their indexes (see `Sessions.ahead`).
+    `number`: changes are numbered from this value on, if it is higher than their log indexes (see `Sessions.ahead`).
     """
     return _ENCODER.encode(("", now_ms, number, b""))
 
@@ -117,16 +119,16 @@ class Sessions:
         self._valid_ms = valid_ms
         self._most_sessions = max(most_sessions, max_sessions)
         self.now_ms = 0
-        """According to the log."""
+        """The cluster clock, as last recorded in the log."""
         self.ahead = 0
-        """How far the numbers of changes are ahead of their indexes. If an older copy of all data is put back, indexes
-        are used again for other commands, and numbers are not."""
+        """The offset between the number of a change and its log index. If all data is restored from an older copy, log
+        indexes are reused for other commands, but the numbers of changes are not."""
         self._decode = _DECODE if result_type is Any else msgspec.msgpack.Decoder(result_type).decode
         # Both are ordered by their last use. Sessions move to the end at every use. With a plain dict, finding the
         # first key would take longer and longer, because it skips all removed entries.
         self._sessions: OrderedDict[str, _Session] = OrderedDict()
         self._newest: _Session | None = None
-        """The last one in that order."""
+        """The most recently used session, which is the last one in `_sessions`."""
         self._expired: OrderedDict[str, None] = OrderedDict()
 
     def __len__(self) -> int:
@@ -218,8 +220,8 @@ class Sessions:
         ]
 
     def _use(self, name: str, index: int, acknowledged: int) -> _Session | None:
-        """The session, which is created if it is new. None if it has expired. If the client acknowledges an answer,
-        it cannot be new."""
+        """Return the session with this name, and mark it as used. A new session is created, and None is returned for an
+        expired one. An unknown session whose client acknowledges an answer cannot be new, so it counts as expired."""
         known = self._sessions.get(name)
         if known is None:
             if acknowledged or name in self._expired:
@@ -288,7 +290,7 @@ class _Result(msgspec.Struct, frozen=True, array_like=True, gc=False):
     sequence: int
     answer: bytes
     check: int = 0
-    """0: not known, as in snapshots of older versions."""
+    """The checksum of the command, or 0 if it is not known, as in the snapshots of older versions."""
 
 
 class _Row(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 def on_snapshot_taken(raft: "Raft", event: SnapshotTaken) -> None:
-    """§5.1: entries in a durable snapshot can be removed from the log."""
+    """Record a durable snapshot, and remove old entries that it covers from the log (§5.1)."""
     if event.incarnation != raft.incarnation:
         return
     assert event.index <= raft.handed_index, "a snapshot holds only what was applied"
@@ -44,7 +44,8 @@ def on_snapshot_taken(raft: "Raft", event: SnapshotTaken) -> None:
 
 
 def send_more(raft: "Raft", peer: str, progress: Progress) -> None:
-    """Request the next parts, as many as may be in flight. The first one contains the total size."""
+    """Ask the caller for the next parts of the snapshot for a peer, as many as may be in flight. The first part also
+    reveals the total size."""
     mark = raft.snapshot
     if mark is None or mark.index < raft.log.base_index:
         return  # The snapshot is being written. The next heartbeat tries again.
@@ -103,8 +104,8 @@ def on_install_snapshot_reply(raft: "Raft", message: InstallSnapshotReply) -> No
 
 
 def send_again(raft: "Raft", peer: str, progress: Progress) -> None:
-    """Called with each heartbeat: parts without a confirmation for an election timeout are sent again if the member
-    responds."""
+    """Resend the parts of a snapshot that have not been confirmed for an election timeout, provided that the member
+    still responds. Called with each heartbeat."""
     sending = progress.snapshot
     timeout_ns = raft.config.election_min_ms * 1_000_000
     if sending is None or raft.now_ns - sending.moved_ns < timeout_ns:
@@ -161,8 +162,8 @@ class Incoming:
 
 
 def on_install_snapshot(raft: "Raft", message: InstallSnapshot) -> None:
-    """§5.3: a snapshot of entries that this member already has changes nothing. A new one is installed when it is
-    complete."""
+    """Handle a part of the leader's snapshot (§5.3). A snapshot whose entries this member already has is only
+    acknowledged. Any other is installed once it is complete."""
     end = message.offset + len(message.data)
     is_empty = not message.data and message.total > 0
     if message.offset < 0 or end > message.total or is_empty or raft.leader not in (None, message.sender):
@@ -211,7 +212,8 @@ def _collect(raft: "Raft", message: InstallSnapshot) -> None:
 
 
 def _install(raft: "Raft", message: InstallSnapshot, data: bytes) -> None:
-    """The log starts again after the snapshot. Until that is durable, none of it is acknowledged."""
+    """Install a complete snapshot, and restart the log after it. None of the snapshot is acknowledged until it is
+    durable."""
     index, term, membership = message.index, message.snapshot_term, message.membership
     # Until then, the disk contains the old log, which counts as far as it matches the leader's log. Writes in
     # progress count as well once they are durable, because their acknowledgement is sent then.
@@ -251,7 +253,8 @@ def on_snapshot_installed(raft: "Raft", event: SnapshotInstalled) -> None:
 
 
 def _acknowledge(raft: "Raft", leader: str) -> None:
-    """Committed entries match every leader's log, so all durable ones count."""
+    """Tell the leader how far this log matches and is durable. Committed entries count even if they were not compared,
+    because they match every leader's log."""
     match = min(max(raft.verified_index, raft.commit_index), raft.durable_index)
     raft.out.append(
         AppendReply(

@@ -1,4 +1,4 @@
-"""Credits each part of an override file with what it has changed for its own services and their data."""
+"""Determines what each part of an override file has improved for the services and the data that it concerns."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ MAX_REMAINING_SHARE = 0.5
 
 Remedy = Literal["read-only", "replicas", "standbys", "copies", "cache", "backup", "update", "restart"]
 Cost = Literal["start-first", "rollback", "destination", "hourly", "unpaused", "keep", "pruning", "restore", "cache"]
-"""What a simulation cannot weigh, so that the user has to. `pruning`: `keep` also applies to existing backups. `cache`:
-the data may not be worth a backup."""
+"""A cost that a simulation cannot weigh, and that is left for the user to judge. `pruning` means that `keep` also
+applies to existing backups, and `cache` that the data may not be worth a backup."""
 _RELEASES: tuple[Kind, ...] = ("good-release", "bad-release")
 
 
@@ -29,8 +29,8 @@ class Harm(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Proposal(msgspec.Struct, frozen=True, kw_only=True):
-    """All lines that one remedy needs for these services. No other proposal for the same kinds of events concerns
-    them or their data, so what changes for them is due to these lines."""
+    """The lines of an override file that apply one remedy to these services. No other proposal for the same kinds of
+    events concerns these services or their data, so any change for them is due to these lines."""
 
     services: tuple[str, ...]
     remedy: Remedy
@@ -65,12 +65,12 @@ class Advice(msgspec.Struct, frozen=True, kw_only=True):
     service: str
     proposal: Proposal
     effects: dict[Kind, tuple[Harm, Harm]]
-    """Without the change, and with it."""
+    """For each kind of event, the harm without the change and the harm with it."""
 
 
 def select_independent(proposals: Sequence[Proposal]) -> list[Proposal]:
-    """Keep the first proposal for each service and kind of event. A second replica also helps in releases, for which
-    a careful update would otherwise get the credit."""
+    """Select proposals that do not overlap, by keeping only the first for each service and kind of event. For example,
+    a second replica also helps during releases, and a careful update would otherwise get the credit for that."""
     selected, taken = [], set[tuple[str, Kind]]()
     for proposal in proposals:
         concerned = {(service, kind) for service in proposal.services for kind in proposal.kinds}

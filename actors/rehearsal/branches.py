@@ -1,4 +1,4 @@
-"""Continues one simulation in several ways at once. A simulation cannot be copied, but the process that has it can."""
+"""Continues one simulation in several ways at once. A simulation cannot be copied, so its process is forked instead."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ class _Branch(NamedTuple):
 
 
 class Players:
-    """Plays events without changing their clusters, in at most `jobs` processes at once. None: as many as the machine
-    has processors and memory for."""
+    """Plays events without changing the prepared clusters, in at most `jobs` processes at once. If `jobs` is None, it
+    uses as many processes as the machine has processors and memory for."""
 
     def __init__(self, jobs: int | None) -> None:
         self._jobs = jobs
@@ -45,7 +45,8 @@ class Players:
         self._exits.close()
 
     def observe_events(self, runs: Sequence[Run], on_played: Callable[[Event], None]) -> list[Observation]:
-        """Return what was seen, in the order of the runs. Raises their exceptions, and ChildProcessError."""
+        """Play the runs, and return their observations in the same order. Raises any exception of a run, and
+        ChildProcessError."""
         jobs, seen = min(self._jobs or count_workers(), len(runs)), dict[int, Observation]()
 
         def note(number: int, observation: Observation) -> None:

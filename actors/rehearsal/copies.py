@@ -21,5 +21,6 @@ def find_source(project: Project) -> dict[str, tuple[int, ...]]:
 
 
 def find_longest_loss_s(*, is_isolated: bool) -> float:
-    """A host can fail just before a round. If it is only cut off, it takes writes until its fence closes."""
+    """Return the longest time whose writes a failover can lose. A host can fail just before a round of copying. If it
+    is only cut off, it also accepts writes until its fence closes."""
     return ROUND_S + (STOP_MS / 1_000 if is_isolated else 0.0)

@@ -89,7 +89,7 @@ def list_deployment_actions(project: Project) -> list[Action]:
 
 
 def list_final_preparations(project: Project) -> list[Action]:
-    """List the steps that follow once the stack runs: it loses its preferred hosts, and its volumes are backed up."""
+    """List the steps that follow once the stack runs: remove its preferences for hosts, and back up its volumes."""
     actions = [_deploy(project, {})] if project.surroundings.places else []
     if volumes := list(find_backups(project)):
         actions.append(Action("backup", volumes, within="60s"))

@@ -1,4 +1,4 @@
-"""What a rehearsal guesses about the data of services. A guess is either named in the result, or on the safe side."""
+"""Guesses about the data of services. A rehearsal either names a guess in its result, or guesses on the safe side."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def list_unread_services(project: Project) -> list[str]:
 
 
 def list_stores_without_volume(project: Project) -> list[str]:
-    """List the services that seem to keep data in their container, which no replacement has."""
+    """List the services that seem to keep data in their container, where it is lost when the container is replaced."""
     return [
         name
         for name, spec in project.specs.items()
@@ -82,7 +82,7 @@ def may_migrate(project: Project, name: str) -> bool:
 
 
 def passes_visitors(project: Project, name: str) -> bool:
-    """Check whether a service seems to be a proxy, whose pause would also be one of the services behind it."""
+    """Check whether a service seems to be a proxy, so that pausing it would also interrupt the services behind it."""
     return looks_like_proxy(project.shorten(name), _find_image(project, name)) and not _is_store(project, name)
 
 
@@ -91,7 +91,8 @@ def _is_store(project: Project, name: str) -> bool:
 
 
 def _find_image(project: Project, name: str) -> str:
-    """Ignore built images, because their names contain the stack's name, which says nothing about the service."""
+    """Return the image of a service, or an empty string if it is built. The name of a built image contains the stack's
+    name, which says nothing about the service."""
     return "" if name in project.built else project.specs[name].image
 
 

@@ -54,7 +54,8 @@ def write_constraint(numbers: Iterable[int]) -> str:
 
 
 class ConstraintSolver:
-    """Finds the hosts that constraints allow. With `may_assume`, one host satisfies what none is known to."""
+    """Finds the hosts that satisfy constraints. With `may_assume`, if no host is known to satisfy a constraint, one
+    host is assumed to."""
 
     def __init__(self, hosts: Sequence[RehearsedHost], *, may_assume: bool) -> None:
         self._hosts = hosts
@@ -62,7 +63,7 @@ class ConstraintSolver:
         self._values: Counter[str] = Counter()
         """The number of assumptions about each attribute. Different values go to different hosts."""
         self.assumed: dict[str, int] = {}
-        """The number of the host, by constraint."""
+        """For each constraint that no host is known to satisfy, the number of the host that is assumed to."""
 
     def select_hosts(self, rules: Sequence[str]) -> list[int]:
         """Return the numbers of the hosts that satisfy all of these constraints."""

@@ -1,4 +1,4 @@
-"""What the names of images and services say, without asking an engine or a registry."""
+"""Infers what a service is from its name and its image's name, without asking an engine or a registry."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _ALONE = _ONE_OFF | frozenset(
     "acme backup beat celerybeat certbot cleanup clock consumer cron ofelia replacer scheduler watchdog "
     "watchtower".split()
 )
-"""Work that must not be done twice."""
+"""Words in the names of services whose work must not be done twice."""
 _STORE_PORTS = frozenset({1433, 1521, 2379, 3306, 5432, 5672, 6379, 9042, 9092, 9200, 26257, 27017})
 
 

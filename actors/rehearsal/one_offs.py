@@ -11,7 +11,8 @@ from .known_images import is_infrastructure, looks_like_store, looks_one_off, lo
 
 
 def is_one_off(short: str, given: Mapping[str, Any], spec: ServiceSpec, *, is_needed: bool) -> bool:
-    """Check a service that the file has as `given`. is_needed: another one depends on it."""
+    """Guess whether a service does its work once and exits. `given` is its definition in the file, and `is_needed` says
+    whether another service depends on it."""
     serves = spec.ports or spec.domains or spec.expose or (spec.healthcheck and spec.healthcheck.test[1:])
     if spec.is_job or spec.standbys or spec.restart.condition == "any" or serves:
         return False

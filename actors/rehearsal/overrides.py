@@ -14,7 +14,7 @@ REQUIRED = {
     DESTINATION: f"${{{DESTINATION}:?set it to a repository such as sftp:user@host:/backups}}",
     PASSWORD: f"${{{PASSWORD}:?set it to the password for the backups}}",
 }
-"""The variables for what only the user knows."""
+"""References to variables, which stand in for the values that only the user knows."""
 
 
 def change_service(project: Project, service: str, lines: Document) -> Document:

@@ -11,7 +11,7 @@ from ..scenarios.inside import Inside
 
 Pending = Literal["return", "grace period", "election", "restore", "copy"]
 CERTAIN: tuple[Pending, ...] = ("return", "grace period")
-"""These end at a deadline. The others can be stuck."""
+"""The kinds of waiting that are certain to end, because they have a deadline. The other kinds can get stuck."""
 
 
 def find_pending(inside: Inside, hosts: SimulatedHosts) -> Pending | None:

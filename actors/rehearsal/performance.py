@@ -32,12 +32,12 @@ SAMPLE_MS = 250
 CALM_S = 1.0
 """An event is over once nothing is pending or under way, and nothing has changed for this long."""
 PATIENCE_S = 30.0
-"""What is under way counts as stuck if nothing has changed for this long, plus the longest start."""
+"""Work in progress counts as stuck if nothing has changed for this long, plus the longest start time of a service."""
 MAX_EVENT_S = 3_600.0
 _UPDATING = ("updating", "rollback_started")
 
 Interval = tuple[float, float]
-"""Seconds since the event began. The end is infinite if it lasts."""
+"""A start and an end, in seconds since the event began. The end is infinite if the outage never ends."""
 
 
 class Observation(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,7 +82,7 @@ class Performance:
         self.absent: frozenset[str] = frozenset()
         """The services and domains that are not served even before an event."""
         self.problems: tuple[str, ...] = ()
-        """If there are any of these, what the status says."""
+        """The problems that the status reports if anything is `absent`."""
         self._play_actions(list_deployment_actions(project))
         outages = self._watch_until_calm(is_first=True)
         self.absent = frozenset([name for name, intervals in outages.items() if intervals[-1][1] == float("inf")])
@@ -141,8 +141,11 @@ class Performance:
     def _watch_until_calm(
         self, broken: Collection[str] = (), *, is_first: bool = False, is_crash: bool = False
     ) -> dict[str, list[Interval]]:
-        """Let time pass as a step `wait`, and return the outages. `broken` services are not expected to run. After the
-        first deployment, all are, even if they have no host yet. After a crash, replicas may wait for their restart."""
+        """Let time pass until the cluster is calm, record that as a `wait` step, and return the outages.
+
+        `broken` services are not expected to run. With `is_first`, after the first deployment, all services are
+        expected to run, even if they have no host yet. With `is_crash`, replicas may be waiting for their restart.
+        """
         outages: dict[str, list[Interval]] = {}
         down: frozenset[str] = frozenset()
         passed_ms, changed_s, known = 0, 0.0, None
@@ -182,7 +185,8 @@ class Performance:
         return frozenset([*services, *domains]) - self.absent
 
     def _read_progress(self) -> dict[str, _Progress]:
-        """Reading takes longer than simulating a quiet interval, so it is only repeated after the log has changed."""
+        """Return the progress of each service. Reading it takes longer than simulating a quiet interval, so it is
+        cached until the log changes."""
         indexes = [node.applied for node in self._simulation.inside.members()]
         if indexes != self._read_at:
             self._read_at = indexes

@@ -31,7 +31,7 @@ REPLACE_AFTER_S = 10.0
 """The default grace period of real hosts."""
 REMOTE_REPOSITORY = "sftp:backup@example.com:/backups"
 UNKNOWN_PATH = "/image-volume"
-"""Stands for the path of a volume of which only a cluster knows."""
+"""A placeholder for the path of a volume that only the real cluster knows about."""
 _WITHOUT_EFFECT = ("build", "command", "entrypoint", "environment", "secrets", "configs", "post_start", "pre_stop")
 _OURS_WITHOUT_EFFECT = ("command", "entrypoint", "env", "secrets", "configs", "runtime")
 
@@ -39,7 +39,8 @@ Document = dict[str, Any]
 
 
 class Surroundings(msgspec.Struct, frozen=True, kw_only=True):
-    """What the Compose file does not say. Services have their names in the cluster, and hosts their numbers."""
+    """The facts that the Compose file does not contain. Services are identified by their names in the cluster, and
+    hosts by their numbers."""
 
     hosts: tuple[RehearsedHost, ...]
     is_copied: bool = False
@@ -52,7 +53,7 @@ class Surroundings(msgspec.Struct, frozen=True, kw_only=True):
     with_image_volumes: frozenset[str] = frozenset()
     """The services whose images are known to declare volumes."""
     read_volumes: dict[str, tuple[str, ...]] = {}
-    """The paths of these volumes, for the services whose images have been read."""
+    """The paths of the volumes that images declare, for the services whose images have been read."""
     replicas: dict[str, int] = {}
     """The numbers of replicas of the services that the real cluster has."""
     paths: dict[str, str] = {}
@@ -105,8 +106,8 @@ class Project(msgspec.Struct, frozen=True, kw_only=True):
 def prepare_project(
     stack: str, document: Document, surroundings: Surroundings, released: Sequence[str] = ()
 ) -> Project:
-    """Reduce a document as the server would receive it. Without `released`, the services of a release are guessed.
-    Raises InvalidCall."""
+    """Create the project for a rehearsal from a document as the server would receive it. If `released` is empty, the
+    services that a release replaces are guessed. Raises InvalidCall."""
     document = deepcopy(document)
     for keys in filter(None, document["services"].values()):
         keys.pop("pre_start", None)  # The steps count as a part of its start time.
@@ -175,7 +176,7 @@ def find_target(mount: str | Document) -> str:
 
 
 def _strip_service(given: Document, spec: ServiceSpec) -> Document:
-    """Copy a service without what only its program reads. Processes are simulated like containers."""
+    """Copy a service without the keys that only matter to its program. Processes are simulated like containers."""
     service = {key: deepcopy(value) for key, value in given.items() if key not in _WITHOUT_EFFECT and value is not None}
     service[OURS] = {key: value for key, value in service.get(OURS, {}).items() if key not in _OURS_WITHOUT_EFFECT}
     service["image"] = spec.image or "process"
@@ -199,7 +200,8 @@ def _strip_backup(given: Document) -> Document:
 
 
 def _set_start_time(service: Document, spec: ServiceSpec, known_s: float | None, *, ends: bool) -> None:
-    """A time that the user has given or a cluster has observed wins over `simulate` in the file."""
+    """Set the simulated start time of a service or, if it `ends`, its run time. A time that the user has given or a
+    cluster has observed takes precedence over `simulate` in the file."""
     field, written_s, default_s = (
         ("run_s", spec.simulate.run_s, JOB_S) if ends else ("start_s", spec.simulate.start_s, START_S)
     )
@@ -217,7 +219,8 @@ def _set_hosts(service: Document, spec: ServiceSpec, solver: ConstraintSolver) -
 
 
 def _drop_devices(service: Document, spec: ServiceSpec) -> None:
-    """Hosts that are only assumed have whatever a service reserves."""
+    """Remove a service's reservations of GPUs and custom resources, because invented hosts are assumed to have whatever
+    it needs."""
     if spec.reservations.gpus or spec.reservations.custom:
         service.pop("gpus", None)
         service[OURS].pop("reservations", None)
@@ -242,8 +245,9 @@ def _list_anonymous_volumes(name: str, spec: ServiceSpec, surroundings: Surround
 
 
 def _find_places(specs: Mapping[str, ServiceSpec], surroundings: Surroundings) -> dict[str, tuple[int, ...]]:
-    """Add the places of services that share a volume with a tied one, which can only run if that is on its host.
-    Services that get more replicas have none, so that these are free to go to other hosts."""
+    """Determine the hosts on which services start. A service that shares a volume with a tied service gets that
+    service's hosts, because the tied one can only run where the volume is. Services that get more replicas are left
+    out, so that the new replicas are free to go to other hosts."""
     scaled = [name for name, count in surroundings.replicas.items() if name in specs and specs[name].replicas > count]
     places = {name: hosts for name, hosts in surroundings.places.items() if name not in scaled}
     sources = {name: [mount.source for mount in staying_mounts(spec.volumes)] for name, spec in specs.items()}

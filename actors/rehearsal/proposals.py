@@ -43,7 +43,7 @@ ChangeProject = Callable[[Document], Project | None]
 
 def propose_against_releases(project: Project, rows: Sequence[Verdicts]) -> Iterator[Choices]:
     """Propose a careful update for each service that a release takes down. The failed update of a service with data is
-    paused on purpose, because the new version may have migrated that, and no proposal changes this."""
+    paused on purpose, because the new version may have migrated the data, and no proposal changes this."""
     rows = [row for row in rows if row.event.kind in ("good-release", "bad-release")]
     for name in project.released:
         if measure_harm(project, name, rows).down_s and not has_data(project, name):
@@ -87,7 +87,7 @@ def propose_against_crashes(project: Project, rows: Sequence[Verdicts]) -> Itera
 
 
 def propose_against_losses(project: Project, rows: Sequence[Verdicts], change: ChangeProject) -> Iterator[Choices]:
-    """Propose changes for the services that a lost host takes down, or whose data it takes along."""
+    """Propose changes for the services that a lost host takes down, or whose data is lost with it."""
     rows = [row for row in rows if row.event.kind == "lose"]
     if not rows:
         return
@@ -149,7 +149,8 @@ class _Losses:
         yield from [backup] if backup.change else ()
 
     def propose_precautions(self, group: tuple[str, ...]) -> Iterator[Proposal]:
-        """Propose backups for data that survives a lost host, because standbys and copies repeat every mistake."""
+        """Propose backups for data that survives a lost host, because standbys and copies also replicate every
+        mistake."""
         project, known = self._project, find_backups(self._project)
         named = {data.volume: data for name in group for data in list_data(project, name) if data.mount.source}
         kept = [data for data in named.values() if data.volume not in known and not _is_dispensable(project, data)]
@@ -159,7 +160,8 @@ class _Losses:
             yield backup
 
     def propose_copies(self) -> Proposal | None:
-        """Propose copies once all data has backups, which copies do not replace. They need named volumes."""
+        """Propose copies if all lost data already has backups, because copies are no substitute for backups. Copies
+        need named volumes."""
         project = self._project
         mounts = {name: staying_mounts(spec.volumes) for name, spec in project.specs.items() if not spec.standbys}
         services = tuple([name for name, staying in mounts.items() if staying])
@@ -177,7 +179,8 @@ class _Losses:
         return is_single and is_free and may_run_twice(self._freed, name)
 
     def _can_have_standbys(self, name: str, lost: Sequence[DataVerdict]) -> bool:
-        """The files of the project are sent to all members, but other files and permissions are only on one host."""
+        """Check whether standbys can be proposed for a service. The project's own files are no obstacle, because they
+        are sent to all members, but other files and permissions exist on only one host."""
         spec, surroundings = self._project.specs[name], self._project.surroundings
         has_volume = [data.mount.type for data in lost] == ["volume"]
         uses_host = any(mount.type == "bind" and mount.source not in surroundings.paths for mount in spec.volumes)
@@ -188,7 +191,8 @@ class _Losses:
     def _back_up(
         self, proposal: Proposal, kept: Sequence[DataVerdict], others: Sequence[tuple[DataVerdict, Document]]
     ) -> Proposal:
-        """Add the backups of these volumes to a proposal, with their costs, and the settings of other volumes."""
+        """Add backups of the `kept` volumes to a proposal, together with their costs, and add the given settings of the
+        `others`."""
         with_restore = proposal.moves and proposal.remedy != "standbys"
         backups = [(data, self._complete_backup(data, with_restore=with_restore)) for data in kept]
         costs = [cost for data, settings in backups for cost in self._list_costs(data, settings)]
@@ -258,7 +262,8 @@ def list_anonymous_data(project: Project) -> list[DataVerdict]:
 
 
 def _is_dispensable(project: Project, data: DataVerdict) -> bool:
-    """Whoever has named the volume of a cache may want to keep its data, unless the cache saves nothing."""
+    """Check whether a volume's data can be lost without harm. A cache's named volume is not dispensable, because the
+    user may have named it to keep its data, unless the cache saves nothing."""
     is_unnamed_cache = not data.mount.source and is_cache(project.specs[data.service].image)
     is_empty = data.service in project.volatile and len(_list_users(project, data)) == 1
     return is_unnamed_cache or is_empty or (data.mount.type == "volume" and is_rebuilt(data.mount))

@@ -48,8 +48,8 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Rehearsal:
-    """Plays these events with each seed. With `change`, it also looks for advice, and `on_first_report` receives the
-    result without that in the meantime. `jobs` limits the number of processes, which has no effect on the result."""
+    """Plays these events with each seed. If `change` is given, it also looks for advice, and first passes the report
+    without advice to `on_first_report`. `jobs` limits the number of processes, which has no effect on the result."""
 
     def __init__(
         self,

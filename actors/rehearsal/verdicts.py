@@ -32,7 +32,7 @@ class Downtime(msgspec.Struct, frozen=True, kw_only=True):
     is_domain: bool
     down_s: float
     own_s: float
-    """Without the time for which only the services that it depends on are down."""
+    """The downtime of the service itself, without the time during which only its dependencies are down."""
     through: tuple[str, ...]
     """The services that it depends on, directly or not, which are down themselves."""
 
@@ -44,7 +44,8 @@ class Downtime(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DataVerdict(msgspec.Struct, frozen=True, kw_only=True):
-    """What happens to a volume. `stays`: it keeps a service on a drained host."""
+    """What happens to a volume in an event. The verdict `stays` means that the volume keeps a service on a drained
+    host."""
 
     volume: str
     """Its name in the cluster. Anonymous volumes are called `SERVICE:PATH`."""
@@ -114,7 +115,8 @@ def select_worst(runs: Sequence[Verdicts]) -> Verdicts:
 
 
 def _add_restore_delays(project: Project, outages: dict[str, list[Interval]]) -> dict[str, list[Interval]]:
-    """Lengthen the outages that a restore has ended by the part of its delay that was not simulated."""
+    """Lengthen each outage that was ended by a restore, adding the part of the restore's delay that was not
+    simulated."""
     backups, lengthened = find_backups(project), dict(outages)
     for name, spec in project.specs.items():
         mounted = [backups.get(name_of(mount, project.stack)) for mount in staying_mounts(spec.volumes)]
@@ -166,7 +168,8 @@ def list_data(project: Project, service: str) -> Iterator[DataVerdict]:
 
 
 def _list_data_mounts(project: Project, service: str) -> list[Mount]:
-    """List the mounts to which a service writes data that only one host has. Jobs only keep that in named ones."""
+    """List the mounts to which a service writes data that only one host has. For jobs, anonymous volumes do not
+    count."""
     spec, settings = project.specs[service], project.surroundings.settings
     mounts = (*spec.volumes, *[Mount(target=path) for path in project.image_volumes.get(service, ())])
     anonymous = [

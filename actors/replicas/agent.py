@@ -47,7 +47,7 @@ NOTHING_YET = -1
 """The version of an agent that has not received assignments yet."""
 REPEAT_S = 0.3
 MAX_ASK_S = 5.0
-"""An agent without an answer asks less and less often, up to this interval. Otherwise, thousands of nodes would
+"""An agent that gets no answer backs off until it asks only at this interval. Otherwise, thousands of nodes would
 overload a busy leader."""
 HOST_AGAIN_S = 0.5
 RUN_AGAIN_S = 10.0
@@ -64,13 +64,13 @@ Ids = npt.NDArray[np.int64]
 
 
 class _RepeatReport(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: ask again if no assignments have arrived."""
+    """A timer: ask again if no assignments have arrived."""
 
     waited_s: float = REPEAT_S
 
 
 class _Advance(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: these simulated tasks have reached their next state. `then` describes how they continue."""
+    """A timer: these simulated tasks have reached their next state. `then` describes how they continue."""
 
     tasks: tuple[int, ...]
     state: int
@@ -78,27 +78,27 @@ class _Advance(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _RepeatChange(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: repeat the report if nobody has acknowledged the latest changes."""
+    """A timer: repeat the report if nobody has acknowledged the latest changes."""
 
 
 class _RunAgain(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: tell the engines again what should run."""
+    """A timer: tell the engines again what should run."""
 
 
 class _EndJobs(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: these simulated jobs have ended."""
+    """A timer: these simulated jobs have ended."""
 
     jobs: tuple[VolumeJob, ...]
 
 
 class _HostAgain(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: report again which nodes of nested clusters are placed here."""
+    """A timer: report again which nodes of nested clusters are placed here."""
 
 
 class Agent(Actor):
-    """Runs the replicas of one node. It simulates them, with the behaviour in their service's spec, unless they are
-    nodes of nested clusters (`nested_nodes.py`), or containers and processes. These run on the engines in `offer`,
-    which outlive this actor.
+    """Runs the replicas of one node. Containers and processes run on the engines in `offer`, which outlive this actor,
+    and `nested_nodes.py` handles the nodes of nested clusters. All other replicas are simulated, with the behaviour in
+    their service's spec.
 
     `node` is the node's actor, and `cluster` its cluster. `starts` counts the starts of the program with the same
     data. Agents of earlier starts no longer run anything.
@@ -118,7 +118,7 @@ class Agent(Actor):
         self._running: Ids = np.zeros(0, dtype=np.int64)
         """All assigned tasks, in any state."""
         self._states: dict[int, int] = {}
-        """Tasks with a behaviour other than the default."""
+        """The states of the tasks whose behaviour differs from the default."""
         self._loaded: tuple[AssignedTasks, ...] = ()
         """Assigned tasks that use resources."""
         # Tasks that were stopped on the way to each version. They are reported until the leader has them in its log.
@@ -128,7 +128,8 @@ class Agent(Actor):
         self._change = 0
         self._acknowledged = 0
         self._is_overdue = False
-        """Whether it has had to ignore assignments with real replicas, as after a reboot. It then reports at once."""
+        """Whether the agent has had to ignore assignments with real replicas, as after a reboot. The first time, it
+        sends a report at once."""
         self._nested = NestedRuntime(cluster)
         self._is_hosting = False
         self._offer = offer
@@ -284,7 +285,8 @@ class Agent(Actor):
     # -- nodes of nested clusters
 
     def _request_nested_nodes(self, requests: tuple[RunNestedNodes, ...]) -> None:
-        """Ask for the nodes of nested clusters, again and again, because no other actor remembers them."""
+        """Ask the Orchestrator to run the nodes of nested clusters. The requests are repeated periodically, because no
+        other actor remembers them."""
         for request in requests:
             self.context.send(ORCHESTRATOR, request)
         if requests and not self._is_hosting:
@@ -294,7 +296,8 @@ class Agent(Actor):
     # -- resource usage
 
     def _measure(self, message: MeasureUsage) -> None:
-        """Report the usage of running replicas once the engines have answered. All others use nothing yet."""
+        """Report the usage of running replicas once the engines have answered. Replicas in other states count as using
+        nothing."""
         self._measuring = UsageCollector(message, self._used_in_simulation(message), self._offer.kinds)
         for kind in self._offer.kinds:
             self.context.send(

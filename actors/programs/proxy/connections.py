@@ -33,13 +33,14 @@ from .tunnel import FRAME, Stream, Tunnel
 from .visitors import header_for, introduce
 
 _BUFFER = bytearray((1 << 16) + MAX_HEADER)
-"""A shared buffer. What a slow recipient has not accepted is copied, so this limits the memory of a connection."""
+"""The read buffer that all connections share. Data that a slow recipient has not accepted is copied out of it, so its
+size limits the memory that a connection uses."""
 _VIEW = memoryview(_BUFFER)
 _AT_ONCE = 4 * FRAME
 """How much is read at once: what fits into the buffer and fills whole frames of a tunnel."""
 _MUCH = 1 << 18
-"""After this number of bytes without data from the other side, a direction uses splice. Below, a pipe costs more than
-it saves."""
+"""A direction switches to splice once it has carried this many bytes without any data from the other side. For smaller
+transfers, a pipe costs more than it saves."""
 _PIPE_SIZE = 1 << 20
 _SPARE_PIPES = 16
 _SPARE_TUNNELS = 4096
@@ -93,9 +94,10 @@ class Shared:
         self.budget = budget
         self.pipes = Pipes()
         self.own_gate = "", 0
-        """Where other hosts forward clients to this one."""
+        """The address of this host's gate, to which other hosts forward clients."""
         self.known_as: dict[str, str] = {}
-        """See `control.py`."""
+        """Maps the IP addresses of gates to the addresses by which all hosts know them, where these differ. See
+        `control.py`."""
         self.probes = Probes(loop)
         self.tunnels = SpareTunnels(loop, min(_SPARE_TUNNELS, budget.limit // 4))
 
@@ -138,7 +140,7 @@ class Side:
         self.unsent = b""
         self.pipe: tuple[int, int] | None = None
         self.piped = 0
-        """The number of bytes in the pipe that wait like `unsent`."""
+        """The number of bytes in the pipe that are waiting to be sent to this side, like `unsent`."""
         self.has_ended = False
         """Whether the peer has closed its direction, so that no more data will arrive."""
         self.passed = 0
@@ -149,7 +151,8 @@ class Side:
         self.question = b""
         """For a client: its unanswered request, if that can be repeated."""
         self.pipelines = False
-        """For a client: it sends requests before it has the previous answers, so it stays with its replica."""
+        """For a client: whether it sends requests before it has the previous answers. Such a client stays with its
+        replica."""
         self.head: bytearray | None = None
         """For a replica: the beginning of its answer."""
         self.end = bytearray()
@@ -159,11 +162,12 @@ class Side:
         self.visitor: bytes | None = None
         """For a client: the header with its address. None: not determined yet."""
         self.is_forwarded = isinstance(socket, Forwarded)
-        """For a client: it comes from another host, which adds its address and counts its answers."""
+        """For a client: whether another host has forwarded it. That host adds the client's address and counts the
+        answers."""
         self.is_of_domain = False
         """For a client: it is HAProxy, and has not switched to another protocol."""
         self.is_asking = False
-        """For such a client: the answer to its request has not begun."""
+        """For the client of a domain: whether it has sent a request whose answer has not begun."""
         self.request: bytes | bytearray = b""
         """For a client: the beginning of its last HTTP request."""
         self.may_move = False
@@ -266,7 +270,8 @@ class Side:
         return self.is_of_domain and not self.heard_at and REQUEST_LINE.match(_BUFFER, 0, size) is not None
 
     def _begin_answer(self, size: int) -> int:
-        """Name the replica in its answer to the client of a domain. Returns the new size."""
+        """Add a header with the replica's name to an answer for the client of a domain. Returns the new size of the
+        data in the buffer."""
         start = skip_interim_answers(_BUFFER, size)
         if start == size:
             return size
@@ -289,7 +294,7 @@ class Side:
 
     def _begins_request(self) -> bool:
         """Whether the client has received its answer and is sending the next HTTP request, which another replica can
-        answer. Other protocols may depend on the connection, so it stays."""
+        answer. Other protocols may depend on the connection, so their clients stay with their replica."""
         other = self.other
         if self.pipelines or self.heard_at >= other.heard_at:
             return False
@@ -426,13 +431,17 @@ class Connection:
         greeting: bytes = b"",
         question: bytes = b"",
     ) -> None:
-        """`server` is connected to the replica, and is watched already. greeting: data to send before the
-        client's first byte. question: a request that another replica has not answered."""
+        """Start forwarding between `client` and `server`, a socket that is connected to the replica and already
+        registered with the loop.
+
+        greeting: data to send before the client's first byte. question: a request that another replica has not
+        answered.
+        """
         self.shared = shared
         self.replica = replica
         self.is_closed = False
         self.counted_at = 0.0
-        """When the last request arrived that was counted as unanswered."""
+        """The arrival time of the last request that was counted as unanswered."""
         self.client = Side(self, shared.loop, client)
         self.server = Side(self, shared.loop, server)
         self.server.head = bytearray()
@@ -453,7 +462,8 @@ class Connection:
             self.client.watch(IN)
 
     def is_busy(self) -> bool:
-        """Whether the replica still has to answer the client, or is doing so, which depends on the last sender."""
+        """Whether the replica still has to answer the client, or is in the middle of an answer. This is inferred from
+        which side sent data last."""
         client, server = self.client, self.server
         if client.unsent or client.piped or client.heard_at >= server.heard_at:
             return True
@@ -476,7 +486,8 @@ class Connection:
         self.replica.connect(client, client.take_peeked() if isinstance(client, Tunnel) else b"")
 
     def may_ask_again(self) -> bool:
-        """Whether the client's request can be repeated, has not been yet, and its answer could still be delivered."""
+        """Whether the client's request may be sent to another replica: it is safe to repeat, it has not been repeated
+        yet, and its answer could still be delivered."""
         was_repeated = self.is_repeated and not self.server.passed
         return bool(self.client.question) and not (was_repeated or self.client.has_ended or self.server.has_ended)
 
@@ -491,7 +502,8 @@ class Connection:
         return True
 
     def answer_hang_up(self) -> None:
-        """Give the client of a domain status 502 in place of the replica's answer, and count that as its error."""
+        """Give the client of a domain status 502 in place of the replica's answer, and count it as an error of the
+        replica."""
         client = self.client
         replica = self.replica
         took_s = self.shared.loop.now - client.heard_at
@@ -546,7 +558,7 @@ class Connection:
         return self.shared.loop.now - max(self.client.heard_at, self.server.heard_at)
 
     def close(self, *sides: Side) -> None:
-        """Close both sides, or only these, regardless of data in transit."""
+        """Close the given sides, or both by default, regardless of data in transit."""
         if self.is_closed:
             return
         self.is_closed = True

@@ -49,7 +49,7 @@ from .traffic import Traffic
 
 _SWEEP_S = 1.0
 _UNUSED_SWEEPS = 10
-"""After this time, a proxy without ports and without a connection to the program ends by itself."""
+"""A proxy without ports and without a connection to the program exits after this many sweeps."""
 
 
 class OpenPorts:
@@ -113,8 +113,8 @@ class OpenPorts:
         }
 
     def retire(self, program: socket.socket) -> None:
-        """Send the program the sockets for a successor. New clients wait in their queues until it runs. Raises OSError
-        before anything has changed."""
+        """Send the program the sockets for a successor. New clients wait in the sockets' listen queues until the
+        successor runs. If OSError is raised, nothing has changed yet."""
         listeners = [
             listener for port in self._open.values() if isinstance(port, StreamPort) for listener in port.listeners
         ]

@@ -20,8 +20,8 @@ from .tunnel import Stream
 SESSION_S = 120.0
 """After this time without datagrams, a client may get another replica."""
 _Client = tuple[socket.socket, Any, Origin, Channel | None]
-"""The socket that receives its datagrams, its address, which address of this machine it asked, and how its answers are
-encrypted if another host has forwarded it."""
+"""Identifies a client: the socket that receives its datagrams, its address, the local address to which it sent them,
+and how its answers are encrypted if another host has forwarded it."""
 _LARGEST = 1 << 16
 _AT_ONCE = 64
 """The number of datagrams to process before other sockets get their turn."""
@@ -126,7 +126,7 @@ class _Receiver:
 
 
 class _AllReceiver:
-    """Receives datagrams on a socket that listens on all addresses, and notes which one the client has asked."""
+    """Receives datagrams on a socket that listens on all addresses, and notes the address to which each was sent."""
 
     def __init__(self, port: _Port, socket: socket.socket) -> None:
         self._port = port

@@ -27,10 +27,11 @@ FORWARD_S = 4.0
 WAIT_S = 10.0
 """How long a client waits while no replica can be reached."""
 WAIT_AGAIN_S = 1.0
-"""How long a client waits if another one has already waited in vain for these replicas, and they have accepted nobody
-since."""
+"""The shorter time that a client waits if an earlier client has already timed out waiting for the same replicas, and
+they have accepted no connection since."""
 MOST_OPENING = 32
-"""How many tunnels are opened to a host at once. Without a limit, all handshakes would time out in a rush."""
+"""How many tunnels to one host may be opening at once. Without a limit, a burst of clients would make all handshakes
+time out."""
 _RETRY_S = 0.1
 _GIVES_UP_MS = 30_000
 """If data is not acknowledged for this long, the connection is closed, because the replica has disappeared."""
@@ -46,9 +47,10 @@ class Dialer:
         self._dialing: dict[_Dial, Replica] = {}
         self._waiting: list[_Dial] = []
         self.refusing: list[Replica] | None = None
-        """The replicas for which a client has waited in vain, until one accepts."""
+        """The replicas that a client has timed out waiting for. Reset to None as soon as a replica accepts a
+        connection."""
         self.has_groups = False
-        """Whether visitors with sticky sessions have come."""
+        """Whether any visitor with a sticky session has connected."""
         self.pass_on: Callable[[socket.socket], bool] | None = None
         """Gives a client to the proxy that has replaced this one, and returns whether that worked."""
 
@@ -113,7 +115,7 @@ class Dialer:
             dial.ask(replica)
 
     def sweep(self) -> None:
-        """Skip replicas that do not respond."""
+        """Time out connection attempts that take too long, and move clients from a silent replica to a better one."""
         probes = self.shared.probes
         for dial, replica in list(self._dialing.items()):
             if _deadline(dial, replica) <= self.loop.now:
@@ -245,7 +247,7 @@ class _Dial:
         Connection(self.dialer.shared, self.client, server, self.replica, greeting, self.question)
 
     def go_elsewhere(self) -> None:
-        """Start again, without blaming the replica."""
+        """Abandon this connection attempt and choose a replica again, without recording a failure."""
         self._hang_up()
         self.go()
 
@@ -288,7 +290,7 @@ class _Dial:
 
 
 def _deadline(dial: _Dial, replica: Replica) -> float:
-    """Return when an attempt to connect times out. Clients in a queue keep waiting as long as it moves."""
+    """Return when an attempt to connect times out. Clients in a queue keep waiting as long as the queue advances."""
     if dial in replica.queued:
         return max(dial.asked_at, replica.connected_at) + WAIT_S
     return dial.asked_at + (CONNECT_S if replica.pass_ is None else FORWARD_S)

@@ -22,7 +22,7 @@ from .tunnel import Stream
 MAX_NAME = 200
 MAX_HEADER = MAX_NAME + len(REPLICA_HEADER) + 4
 REQUEST_LINE = re.compile(rb"(?!PRI \*)[!-~]{1,64} ")
-"""The beginning of a request with any method, but neither of HTTP/2 nor of TLS."""
+"""Matches the beginning of a request with any method, but not the beginning of an HTTP/2 or TLS connection."""
 BAD_GATEWAY = b"HTTP/1.1 502 Bad Gateway\r\n"
 _TEXT = b"The service has closed the connection without an answer.\n"
 _HEADERS = (

@@ -58,7 +58,7 @@ class Forwarded:
     """A client that another host has forwarded. Only this host's replicas may serve it, which prevents loops."""
 
     introduction = b""
-    """Its original address in the format of the PROXY protocol."""
+    """The client's original address, in the format of the PROXY protocol."""
     is_confirmed = False
 
 
@@ -71,8 +71,8 @@ class ForwardedTunnel(Tunnel, Forwarded):
 
 
 def confirm(client: Stream) -> None:
-    """Tell the host that has forwarded a client, if any, that a replica is connected. It is only told once, even if the
-    client moves to another replica later."""
+    """If another host has forwarded the client, tell that host that a replica is connected. The confirmation is sent
+    only once, even if the client moves to another replica later."""
     if isinstance(client, Forwarded) and not client.is_confirmed:
         client.is_confirmed = True
         try:

@@ -39,7 +39,7 @@ class Keys(NamedTuple):
 
 
 class HostGate:
-    """The sockets for other hosts, one for TCP and one for UDP, with the same number."""
+    """The sockets that accept clients from other hosts: one for TCP and one for UDP, with the same port number."""
 
     def __init__(
         self, shared: Shared, listener: socket.socket, datagrams: socket.socket, keys: Keys, ports: PortsHere

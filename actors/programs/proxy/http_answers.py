@@ -1,4 +1,4 @@
-"""Whether an HTTP answer is complete. Clients may send their next request before that (pipelining, RFC 9112, 9.3.2).
+"""Determines whether an HTTP answer is complete, as clients may pipeline their requests (RFC 9112, 9.3.2).
 
 This is only determined when a client could move to another replica. Until then, the proxy stores the beginning and the
 end of an answer, and how long it is.
@@ -23,7 +23,8 @@ _TRAILER = re.compile(rb"\r\ntrailer:", re.IGNORECASE)
 
 
 def is_unfinished(question: bytes, head: bytes | bytearray, received: int, end: bytes | bytearray) -> bool:
-    """Whether more or less than one answer has arrived for one request. False if that cannot be determined.
+    """Whether the data received for one request is anything but exactly one complete answer: either a part is missing,
+    or more has followed. False if that cannot be determined.
 
     question: the request, if it is known. head, end: the first and the last bytes of the answer. received: its length
     so far.

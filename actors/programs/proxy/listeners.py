@@ -25,12 +25,13 @@ ANSWERED_S = 60.0
 UNANSWERED_S = 5.0
 """Clients that wait for an answer are disconnected once their replica's host has been unreachable for this long."""
 GONE_S = 15.0
-"""After this time, all other clients are disconnected, too. Their connections survive shorter interruptions."""
+"""Once a replica's host has been unreachable for this long, the clients that are not waiting for an answer are
+disconnected, too. Their connections survive shorter interruptions."""
 _BACKLOG = 1024
 _AT_ONCE = 64
 """The number of clients to accept before other sockets get their turn."""
 TRIES = 20
-"""How often to look for a free port."""
+"""The number of attempts to find a free port."""
 _OUT_OF_FILES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 _NO_SUCH_FAMILY = (errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL)
 _KEEPALIVE = (("TCP_KEEPIDLE", 60), ("TCP_KEEPINTVL", 15), ("TCP_KEEPCNT", 6))
@@ -153,8 +154,8 @@ class StreamPort:
         self.reroute()
 
     def follow_primary(self, rank: str) -> None:
-        """Record that the current replica is the primary with this rank. Earlier primaries will not answer their
-        clients."""
+        """Record that the current replica is the primary with this rank. If the rank has risen, reset the connections
+        to earlier primaries, which will never answer their clients."""
         if rank > self._rank:
             for replica in self.replicas.leaving:
                 for connection in tuple(replica.sessions):
@@ -188,7 +189,8 @@ class StreamPort:
                 connection.client.may_move = replica is not connection.replica
 
     def _rescue(self, host: Replica) -> None:
-        """Rescue the clients of a silent host, because nothing else would tell them that it will not answer."""
+        """Move the clients of a silent host to another replica, or reset their connections. Nothing else would tell
+        them that the host will not answer."""
         unreachable_s = self._shared.probes.unreachable_s(host)
         has_better = self.replicas.has_better(host)
         for connection in tuple(host.sessions):
@@ -202,8 +204,9 @@ class StreamPort:
                 connection.abort()
 
     def _balance(self) -> None:
-        """Move the connections that a replica has beyond its share, each with its next request. HTTP clients keep their
-        connections, a web server even for hours, so new replicas would otherwise get none of them."""
+        """Mark the connections that exceed a replica's fair share, so that each moves with its next request. HTTP
+        clients keep their connections open, a web server even for hours, so new replicas would otherwise get none of
+        them."""
         replicas = self.replicas.preferred
         share = -(-sum(len(replica.sessions) for replica in replicas) // max(1, len(replicas)))
         for replica in replicas:

@@ -34,7 +34,7 @@ class Socket(Protocol):
 
 
 class Loop:
-    """Sockets by file descriptor, and callbacks by time."""
+    """An event loop, which tracks sockets by file descriptor and scheduled callbacks by time."""
 
     def __init__(self) -> None:
         self.now = time.monotonic()
@@ -57,8 +57,8 @@ class Loop:
         self._poller.register(fd, events)
 
     def change(self, fd: int, events: int) -> None:
-        """Change the events to wait for. Never 0: remove the socket instead, because a hang-up would keep the loop
-        busy."""
+        """Change the events to wait for. `events` must not be 0, because a hang-up would still be reported and keep the
+        loop busy; remove the socket instead."""
         self._poller.modify(fd, events)
 
     def pass_on(self, fd: int, events: int, handler: Handler) -> None:
@@ -92,7 +92,8 @@ class Loop:
             socket.close()
 
     def close_shared(self, socket: Socket) -> None:
-        """Close a socket that another process may have, too. epoll would keep reporting its events."""
+        """Close a socket that another process may also have open. The socket is unregistered first, because epoll would
+        otherwise keep reporting its events."""
         if socket.fileno() in self._handlers:
             self.remove(socket.fileno())
         self.close(socket)
@@ -104,7 +105,8 @@ class Loop:
         heapq.heappush(self._timers, (self.now + delay_s, self._count, call))
 
     def every(self, interval_s: float, call: Callable[[], None], is_idle: Callable[[], bool] = lambda: False) -> None:
-        """Call at multiples of the interval on the wall clock, when the server's periodic work runs, too."""
+        """Call a function periodically. The calls are aligned to multiples of the interval on the wall clock, so that
+        they coincide with the server's periodic work."""
 
         def again() -> None:
             wait_s = _IDLE_S if is_idle() else interval_s
@@ -165,7 +167,7 @@ class Loop:
 
 
 def last_error() -> str:
-    """Log the current exception with its traceback."""
+    """Return the current exception with its traceback, as text for the log."""
     import traceback  # Imported on first use, because it takes half a megabyte and is rarely needed.
 
     return traceback.format_exc()

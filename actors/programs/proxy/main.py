@@ -1,4 +1,4 @@
-"""The process of the proxy. With a folder, it outlives the program that started it, and the next one finds it there:
+"""The proxy's process. If given a folder, it outlives the program that started it, and the next program finds it there:
 
     control   the socket for the program
     lock      locked while the process runs; contains its ID

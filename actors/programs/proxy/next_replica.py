@@ -34,11 +34,12 @@ Connect = Callable[[Stream, bytes], None]
 _AVOID_S = 2.0
 """How long a replica that could not be reached is tried last."""
 LEAVE_S = 10.0
-"""How long a replica that will be stopped may take to finish its requests. Then it counts as done."""
+"""How long a replica that will be stopped may take to finish its requests. After that, it no longer counts as busy."""
 
 
 class Replica:
-    """An address, and the clients that it serves. Another host that has replicas counts as one."""
+    """A replica's address, and the clients that it serves. Another host that has replicas is treated as a single
+    replica."""
 
     def __init__(self, address: Address, connect: Connect, traffic: Traffic) -> None:
         self.key = address

@@ -20,11 +20,11 @@ ROUND_S = 0.5
 SILENT_ROUNDS = 4
 """After this number of rounds without an answer, clients go elsewhere."""
 _OPEN_PROBES = 6
-"""An answer counts if it arrives within this number of rounds."""
+"""A probe's answer only counts if it arrives within this number of rounds."""
 
 
 class Probes:
-    """The addresses that are being asked, for all ports."""
+    """Probes the addresses of all ports, and tracks which of them are silent."""
 
     def __init__(self, loop: Loop) -> None:
         self.loop = loop
@@ -48,7 +48,7 @@ class Probes:
             target.ask()
 
     def unreachable_s(self, replica: Replica) -> float:
-        """Return for how long not even the kernel at this address has answered."""
+        """Return for how long nothing at this address has answered, not even the kernel."""
         target = self._targets.get(replica.address)
         return 0.0 if target is None else target.unreached * ROUND_S
 
@@ -97,7 +97,7 @@ class _Target:
 
 
 class _Probe:
-    """One connection. A refusal is an answer, too, because clients lose no time with it."""
+    """One probe, which is a TCP connection. A refusal counts as an answer, because it costs clients no time."""
 
     def __init__(self, target: _Target, asked: socket.socket) -> None:
         self._target = target

@@ -34,7 +34,7 @@ class _Request:
         self._loop.after(_REQUEST_S, lambda: self._loop.close(self._client))
 
     def ready(self, events: int) -> None:
-        """Read the request first, because unread data would reset the connection."""
+        """Read the request, and answer it. Closing the socket with unread data would reset the connection."""
         with suppress(OSError):
             self._client.recv(1 << 16)
             self._client.send(_ANSWER)

@@ -37,7 +37,8 @@ class SivCipher:
 
 
 def load_siv(packages: Sequence[str]) -> str:
-    """Import the cipher from these directories, and try it. Returns why that has failed, or nothing."""
+    """Import the cipher from these directories, and test it. Returns the reason if that fails, and otherwise an empty
+    string."""
     own_path = sys.path[:]
     sys.path += packages
     try:

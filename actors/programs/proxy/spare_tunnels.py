@@ -1,4 +1,5 @@
-"""Tunnels between two clients: they first finish with the previous one, and then wait for the next."""
+"""Manages tunnels that have no client: each first finishes with its previous client, and then waits for the next
+one."""
 
 from __future__ import annotations
 
@@ -12,8 +13,8 @@ IDLE_S = 60.0
 """How long a tunnel waits for the next client. Firewalls forget idle connections after a few minutes."""
 _END_S = 5.0
 _MOST_DISCARDED = 16
-"""If the other side sends more frames than this to a client that has left, or its end takes longer than `_END_S`, the
-tunnel is closed."""
+"""A tunnel is closed if the other side sends more frames than this to a client that has left, or if its end frame takes
+longer than `_END_S` to arrive."""
 Asked = Callable[[Tunnel], None]
 """Reads what has arrived in a free tunnel, and closes or uses it."""
 
@@ -26,10 +27,11 @@ class SpareTunnels:
         self._limit = limit
         self._all: dict[_Spare, None] = {}
         self._free: dict[str, dict[_Spare, None]] = {}
-        """The free tunnels that this host has opened, by the certificate of the host to which they lead."""
+        """The free tunnels that this host has opened, by the certificate of the host at the other end."""
 
     def keep(self, tunnel: Tunnel, to: str = "", asked: Asked | None = None) -> None:
-        """Keep a tunnel that its client has closed. It leads `to` another host, or awaits a client for `asked`."""
+        """Keep a tunnel for reuse after its client has closed it. If this host opened the tunnel, `to` is the other
+        host's certificate. Otherwise, `asked` is called when the next client arrives."""
         if len(self._all) < self._limit and _end(tunnel):
             spare = _Spare(self, tunnel, to, asked)
             self._all[spare] = None

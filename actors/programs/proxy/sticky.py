@@ -28,8 +28,9 @@ def group_of(client: object) -> str:
 
 
 def replica_of(group: str, replicas: list[Replica], own_gate: Endpoint, known_as: dict[str, str]) -> Replica | None:
-    """Choose which of these replicas and other hosts serves a group. Others know this host by `own_gate`. Hosts in
-    different networks agree, because a gate counts with the address that it is `known_as`."""
+    """Choose which of these replicas and other hosts serves a group. `own_gate` is the address by which other hosts
+    know this one. Each gate is scored by its address in `known_as`, so that hosts in different networks make the same
+    choice."""
 
     def scores(replica: Replica) -> tuple[int, int]:
         ip, port = own_gate if replica.pass_ is None else replica.address

@@ -1,5 +1,5 @@
-"""TLS 1.3 between proxies. A host has a certificate of its own, which the others get with its key, and they accept no
-other one.
+"""TLS 1.3 between proxies. Each host has its own certificate, which the other hosts receive together with the key of
+its gate. They accept no other certificate from it.
 
 The module `ssl` is imported on first use, because it loads OpenSSL, and most proxies forward nothing.
 """

@@ -1,4 +1,4 @@
-"""Counts what passes through a published port. HTTP/1 answers have a status, and begin some time after the request."""
+"""Counts the traffic of a published port, including the status and the latency of HTTP/1 answers."""
 
 from __future__ import annotations
 
@@ -14,15 +14,16 @@ from .http_answers import UPGRADED
 
 _BOUNDS_S = (0.005, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0)
 _CLASS = 9
-"""Where the class of its status is in an answer: `HTTP/1.1 200 OK`"""
+"""The position of the status code's first digit in an answer such as `HTTP/1.1 200 OK`."""
 _SERVER_ERROR = ord("5")
 _RETRIES_S = 0.3
 """Web servers repeat a request after a hang-up, so all hang-ups within this time count as one."""
 _NOT_FOUND = b"404"
 MAX_PATHS = 64
-"""Further paths are counted together."""
+"""The maximum number of paths that are counted separately. All further paths are counted together."""
 MAX_QUICK_ANSWERS = 5
-"""Only this many of a replica's quick answers have their paths recorded, which keeps the others cheap."""
+"""Paths are only recorded for this many of a replica's quick answers, so that counting the remaining answers stays
+cheap."""
 _METHOD_AND_PATH = re.compile(rb"[A-Z]* ?[^ ?\r]*")
 _DIGIT = re.compile(rb"\d")
 
@@ -61,7 +62,8 @@ class Traffic:
         self.received = self.sent = 0
         """Bytes from clients, and to them, on connections that have ended."""
         self.answers = {kind: [0] * (len(_BOUNDS_S) + 1) for kind in b"2345"}
-        """For each class, how many answers began within each bound, and later. Interim ones (1xx) do not count."""
+        """For each status class, a histogram of the times until answers began: one bucket per bound, and one for slower
+        answers. Interim answers (1xx) are not counted."""
         self.took_s = 0.0
         self.by_replica: defaultdict[tuple[str, int], list[int]] = defaultdict(lambda: [0, 0])
         """The good answers and the errors of each address, since they were last taken."""
@@ -72,7 +74,7 @@ class Traffic:
     def count_for_replica(
         self, address: tuple[str, int], request: bytes | bytearray, head: bytes | bytearray, took_s: float
     ) -> None:
-        """Count an answer of a replica, also to a client of another host."""
+        """Count an answer of a replica, even if the client was forwarded by another host."""
         if len(head) <= _CLASS or not (head[_CLASS] in self.answers or head.startswith(UPGRADED)):
             return
         counts = self.by_replica[address]

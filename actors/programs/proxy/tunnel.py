@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 RECORD = 1 << 14
 FRAME = RECORD - 1
-"""The most data in a frame."""
+"""The maximum number of data bytes in a frame."""
 _DATA, _MORE, _END = b"d", b"m", b"e"
 """The types of records in a tunnel. `_MORE` is data that is followed by more data."""
 _IS_MORE = _MORE[0]

@@ -1,4 +1,4 @@
-"""Tells web programs who visits them: requests get the client's address in X-Forwarded-For.
+"""Adds the client's address to HTTP requests as X-Forwarded-For, so that web applications know who visits them.
 
 Only the beginning of each request is examined. Other protocols, and encrypted ones, stay as they are.
 """

@@ -16,25 +16,25 @@ SILENCE_S = 60.0
 """A channel ends when its client has been silent for this long."""
 _MOST_WAITING = 4
 """If more turns than this are waiting, the oldest is answered at once: its client has probably lost the connection and
-repeated it."""
+repeated the request."""
 
 
 class Replicas(Protocol):
-    """What channels lead to. Implemented by runtimes, and by `SimulatedReplicas`."""
+    """The replicas that channels connect to. Implemented by runtimes, and by `SimulatedReplicas`."""
 
     def open_channel(self, seen: ObservedReplica, target: ChannelTarget, buffers: ChannelBuffers) -> OpenEnd: ...
 
 
 class _News(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: the replica's end has written or read something."""
+    """Sent by the replica's end of the channel when it has written or read something."""
 
 
 class _Due(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: a turn has waited long enough."""
+    """A timer: a turn has waited long enough."""
 
 
 class _Count(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: determine whether the client has been silent for too long."""
+    """A timer: determine whether the client has been silent for too long."""
 
 
 class ChannelSession(Actor):
@@ -52,7 +52,7 @@ class ChannelSession(Actor):
         self._is_last = is_last
         self._end: OpenEnd | None = None
         self._waiting: list[tuple[TakeTurn, int]] = []
-        """Turns with the time at which they are answered in any case."""
+        """The waiting turns, each with the deadline at which it is answered even if there is nothing new."""
 
     def on_start(self) -> None:
         name = self.context.name

@@ -10,11 +10,12 @@ from ...system import Context, Restart
 from .session import ChannelSession, Replicas
 
 MOST_CHANNELS = 64
-"""A limit, because each channel needs a thread and up to 2 MiB."""
+"""The maximum number of open channels. Each needs a thread and up to 2 MiB."""
 
 
 class Sessions:
-    """The sessions that an actor has started. The actor's `context` is only available once it has started itself."""
+    """The sessions that an actor has started. `context` is a function, because an actor's context is only available
+    once the actor has started."""
 
     def __init__(self, context: Callable[[], Context]) -> None:
         self._context = context

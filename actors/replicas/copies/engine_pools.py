@@ -39,7 +39,7 @@ ALERT_S = 0.5
 
 
 class _Tick(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine itself."""
+    """The Engine's periodic timer for its pools."""
 
 
 class _LocalPool:
@@ -55,7 +55,8 @@ class _LocalPool:
 
 
 class EnginePools:
-    """The part of an Engine that manages pools. Only the host's own container engine has `hosts`, and pools."""
+    """The part of an Engine that manages pools. Only the host's own container engine is given `hosts`, and other
+    engines have no pools."""
 
     def __init__(
         self,
@@ -151,7 +152,8 @@ class EnginePools:
     # -- what the Engine asks
 
     def check_start(self, wanted: DesiredReplica, then: Callable[[Cause | None], None]) -> None:
-        """Pass on why a replica must not start with the volumes of a pool now, or None."""
+        """Call `then` with the reason why a replica must not start with the volumes of a pool now, or with None if it
+        may start."""
         then(self._find_obstacle(wanted) if wanted.key.cluster == CLUSTER else None)
 
     def _find_obstacle(self, wanted: DesiredReplica) -> Cause | None:
@@ -170,7 +172,7 @@ class EnginePools:
         return key.cluster == CLUSTER and any(key.task in local.note.fenced for local in self._pools.values())
 
     def listed(self, listing: Listing) -> None:
-        """Report at once during a handover, which waits for the replicas to end."""
+        """Report the pools as soon as the engine has listed its replicas, if a handover is waiting for them to end."""
         if any(order.handover is not None for _, order in self._list_ordered()):
             self._report_pools()
 
@@ -244,7 +246,8 @@ class EnginePools:
             context.after_aligned(ALERT_S if silence_ms >= leases.KNOCK_MS else leases.RENEW_MS / 1_000, _Tick())
 
     def _notice_stall(self, now_ms: int) -> None:
-        """Notice that this server was frozen. That counts as a stop, so it continues like a server that starts."""
+        """Detect whether this server was frozen. A freeze is treated like a stop, so the server continues as if it had
+        just started."""
         stalled_ms = now_ms - self._awake_ms
         self._awake_ms = now_ms
         if stalled_ms < leases.LOST_MS:
@@ -306,8 +309,8 @@ class EnginePools:
     # -- the fence
 
     def _tell_fence(self) -> None:
-        """Publish the leases for the fence program, in case this server ends, and the fenced stacks for the status, in
-        case there is no leader."""
+        """Publish the leases, so that the fence program can enforce them if this server ends. Also publish which stacks
+        are fenced, so that the status can show them even without a leader."""
         hosts = self._hosts
         pools = self._runtime.pools
         now_ms = self._now_ms()
