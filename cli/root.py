@@ -27,7 +27,8 @@ class _MainGroup(ComposeHabits):
         help_pages.write_overview(formatter)
 
     def invoke(self, ctx: click.Context) -> Any:
-        """Run the selected command, and report errors in the settings or data of a server like its own."""
+        """Run the selected command. Errors in a server's settings or data are reported in the same way as the command's
+        own errors."""
         from raftyard.actors.portable.terminals import print_in_utf_8
         from raftyard.server.errors import CannotStart
 

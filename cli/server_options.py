@@ -28,7 +28,8 @@ with_data = _with(
     _data, click.option("--ephemeral", is_flag=True, help="Keep data in memory only; it is lost on exit.")
 )
 with_stored_data = _with(_data, click.option("--ephemeral", is_flag=True, hidden=True))
-"""For commands that need data on disk. They explain this to those who specify --ephemeral."""
+"""The data options for commands that need data on disk. `--ephemeral` is accepted but hidden, so that they can explain
+why it does not work."""
 with_clock = click.option(
     "--clock",
     metavar="CLOCK",
@@ -36,7 +37,7 @@ with_clock = click.option(
     "[default: CLOCK, or live].",
 )
 without_clock = click.option("--clock", hidden=True)
-"""For commands with several hosts, which explain that these have no simulated time."""
+"""A hidden `--clock` for multi-host commands, so that they can explain that several hosts cannot use simulated time."""
 with_settings = _with(
     click.option("--port", metavar="PORT", help="Port of the API and the dashboard [default: PORT, or 8000]."),
     click.option(
@@ -67,7 +68,8 @@ with_processes = click.option(
 
 
 def read_data_options(data: Path | None, ephemeral: bool) -> tuple[Path | None, bool]:
-    """The values of the options. Those before the command belong to the group."""
+    """Return the values of --data and --ephemeral, whether they were given after the command or before it, where they
+    belong to the group."""
     before = click.get_current_context().find_root().params
     first = before.get("data")
     if data is not None and first is not None and data != first:

@@ -1,4 +1,4 @@
-"""The text of a file with settings, which python-dotenv reads, as it does every `.env` of a server."""
+"""Reads and edits the text of a settings file. It has the syntax of python-dotenv, like every `.env` of a server."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _PLAIN = re.compile(r"[^\s\\'\"#]*")
 
 
 def variables_in(text: str, file: object = SETTINGS) -> dict[str, str]:
-    """Raises Invalid for a line that would have no effect."""
+    """Parse the text of a settings file into its variables. Raises Invalid for a line that would have no effect."""
     found = {}
     for binding in parse_stream(io.StringIO(text)):
         if is_wrong(binding):
@@ -43,7 +43,7 @@ def line_of(name: str, value: str) -> str:
 
 
 def with_setting(text: str, name: str, value: str) -> str:
-    """The text with this setting in its place, or at the end."""
+    """Return the text with this setting changed in place, or appended if it is missing."""
     line = line_of(name, value)
     if all(binding.key != name for binding in parse_stream(io.StringIO(text))):
         return f"{text.rstrip()}\n\n{line}"
@@ -51,7 +51,8 @@ def with_setting(text: str, name: str, value: str) -> str:
 
 
 def with_lines(text: str, replacement: Callable[[Binding], str | None]) -> str:
-    """The text in which lines are replaced, unless their replacement is None. Empty lines before them stay."""
+    """Return the text with each line replaced by `replacement(line)`, unless that is None. Blank lines before a
+    replaced line are kept."""
     parts = []
     for binding in parse_stream(io.StringIO(text)):
         old, new = binding.original.string, replacement(binding)

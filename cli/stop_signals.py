@@ -30,8 +30,8 @@ class Stopped(KeyboardInterrupt):
 
 @contextmanager
 def signals_raise() -> Iterator[None]:
-    """Within this block, both signals raise Stopped in the main thread, and so does the end of the terminal, unless
-    `nohup` has hidden that. A second signal raises it again, for impatient users."""
+    """Within this block, SIGINT and SIGTERM raise Stopped in the main thread. So does SIGHUP when the terminal closes,
+    unless `nohup` has disabled it. A second signal raises Stopped again, for impatient users."""
 
     def handle(number: int, frame: FrameType | None) -> None:
         raise Stopped(number)
@@ -56,7 +56,8 @@ def _find_hangup() -> list[int]:
 
 
 class StopRequest:
-    """Takes over both signals for the rest of the process. Only the main thread can create it.
+    """Catches SIGINT and SIGTERM for the rest of the process's life, so that a server can wait for them. Only the main
+    thread can create it.
 
     It waits on a wakeup socket, because a thread that waits for an Event can miss a signal: any thread may receive it,
     but Python runs handlers only in the main thread, which it does not wake up.

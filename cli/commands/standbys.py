@@ -126,7 +126,7 @@ def _follow_phases(client: Client, name: str) -> Answer:
 
 
 def _follow(client: Client, name: str, timeout_s: float, has_changed: Callable[[Answer], bool]) -> None:
-    """Wait until the database is complete after the change, and print its members."""
+    """Wait until the change has taken effect and the database would survive a failure again, and print its members."""
     standbys: Answer = {}
 
     def is_done() -> bool:

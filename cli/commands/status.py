@@ -36,7 +36,7 @@ def _describe(answer: Status) -> Iterator[str | Rows]:
 
 
 def _with_exit_code(command: Callable[..., None]) -> Callable[..., None]:
-    """Adds an option that ends the command with the code for what it has shown."""
+    """Add `--exit-code`, which makes the command exit with the code for the health that it has shown."""
 
     @click.option(
         "--exit-code",
@@ -76,7 +76,8 @@ def status(client: Client, selection: Selection) -> Status:
 
 
 def _check_firewall(client: Client, services: list[Any]) -> list[str]:
-    """Add what only a command on the server's machine can see."""
+    """Return warnings about published ports and the host's firewall, which only a command on the server's machine can
+    inspect."""
     real = [service for service in services if service.get("runtime") != "simulated"]
     if specs := {service["name"]: service["spec"] for service in real if service["spec"].get("ports")}:
         from ..stacks.host_firewall import describe_all_ports  # It loads the specs' classes.

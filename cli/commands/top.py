@@ -58,7 +58,7 @@ def overview(
 ) -> list[str]:
     """The overview of a cluster in about `height` lines, with as many of the newest events as fit.
 
-    If the reader can scroll, it is longer if necessary, and begins with all services.
+    With `scrolls`, the overview may be longer than `height`, and lists all services first.
     """
     said = [printable(line) for text in summary(health) for line in text.split("\n")]
     most = len(said) if scrolls else max(3, height // 3)
@@ -79,7 +79,8 @@ def overview(
 
 
 def _leader(stats: Answer) -> list[str]:
-    """Who leads. While all is well, the headline is followed by this."""
+    """Return a line that names the leader, if there is one. While all is well, the summary already names it after the
+    headline."""
     terms = [claim["term"] for claim in stats["leader_claims"] if claim["current"]]
     leader = leader_of(stats)
     return [f"{leader} leads {counted(stats['node_count'], 'node')} in term {max(terms)}."] if leader and terms else []

@@ -1,1 +1,2 @@
-"""What users of Docker Compose and similar tools type out of habit: it works, or its error says what to type."""
+"""Handles what users of Docker Compose and similar tools type out of habit: either it works, or the error says what to
+type instead."""

@@ -1,4 +1,5 @@
-"""What to type instead. Each table has a command as its key, and then words with the same advice, separated by spaces.
+"""Advice on what to type instead of an unsupported command or option. The tables are keyed by command. A nested key
+lists, separated by spaces, the words that get the same advice.
 
 A test checks the arguments of every `raftyard` command that is written here in backquotes.
 """
@@ -78,7 +79,7 @@ COMMANDS = {
 """Advice for commands that do not exist, by their group."""
 
 SYNONYMS = (("add", "create", "new"), ("remove", "delete", "destroy", "revoke"), ("inspect", "describe", "get"))
-"""A group has at most one verb of each of these."""
+"""Sets of verbs that mean the same. A command group has at most one verb from each set."""
 
 OPTIONS = {
     "up": {

@@ -7,18 +7,20 @@ import click
 STATED_PROJECT = "raftyard.project"
 """In `Context.meta`: the project options before a command that does not declare them, as (option, value)."""
 _LONG_FORMS = {"-f": "--file", "-p": "--project-name"}
-"""After `logs` or `run`, the short forms mean something else."""
+"""The long forms of Compose's short options. They are passed on instead, because after `logs` or `run`, the short forms
+mean something else."""
 _OF_PROJECT = (*_LONG_FORMS.values(), "--profile", "--env-file", "--project-directory")
 _WITH_VALUE = (*_OF_PROJECT, "--url", "--api", "--cluster", "--ansi", "--progress", "--parallel")
 _FLAGS = ("--dry-run", "--compatibility", "--all-resources")
 _WITHOUT_EFFECT = ("--ansi", "--progress", "--parallel", "--compatibility", "--all-resources")
 READ_NO_FILES = ("cp", "events", "exec", "forward", "help", "ls", "run", "scale", "stats", "top", "version", "volume")
-"""Commands that at most need the project's name. Any other command has the project options, or refuses them."""
+"""Commands that read no Compose files, and need at most the project's name. Any other command either declares the
+project options or rejects them."""
 
 
 def pass_options_on(root: click.Group, context: click.Context, args: list[str]) -> list[str]:
-    """Return the arguments with these options behind the name of the command. Without a command, they stay where they
-    are an error, so that no server starts."""
+    """Move Compose's leading options behind the name of the command, and return the new arguments. If no command
+    follows, the options stay in place and cause an error, so that no server starts by accident."""
     options, rest = _split_leading_options(args)
     if not options or rest[:1] in (["-h"], ["--help"], ["--version"]):
         return rest

@@ -13,7 +13,7 @@ from . import advice
 from .leading_options import READ_NO_FILES
 
 _TOO_MANY_ARGUMENTS = "Got unexpected extra argument"
-"""Click has no class for this error."""
+"""The start of Click's message for this error, which has no class of its own."""
 
 
 def with_advice(error: click.UsageError, root: click.Context) -> click.ClickException:

@@ -99,7 +99,8 @@ def install(
 
 
 def _ask_about_certificates(given: Mapping[str, str]) -> dict[str, str]:
-    """Return the setting for the user's answer, unless the issuer has been chosen before."""
+    """Ask whether to use Let's Encrypt, and return the resulting setting. Nothing is asked if an issuer has already
+    been chosen."""
     if _has_chosen_issuer(given):
         return {}
     click.echo("Browsers warn about your domains unless their certificates come from a public authority.")
@@ -118,7 +119,7 @@ def _parse_issuer(answer: str) -> str:
 
 
 def _describe_https(settings: Settings) -> Iterator[str]:
-    """Say where the dashboard answers, and how to get trusted certificates if that is still open."""
+    """Say where the dashboard answers, and how to get trusted certificates if the user has not set that up yet."""
     domain = settings.dashboard_domain
     if domain:
         url = url_of(domain, settings.web_ports[1])

@@ -36,12 +36,12 @@ RELEASE = f"https://github.com/docker/compose/releases/download/v{PINNED}"
 MAX_DOWNLOAD_BYTES = 256 << 20
 _SILENCE_S = 20.0
 _DOCKER_WITHOUT_BUILDKIT = (23,)
-"""From this version on, `docker build` only has BuildKit through Buildx."""
+"""The first version of Docker in which `docker build` needs Buildx to use BuildKit."""
 
 
 def provide_compose(program: Path, *, may_install_packages: bool) -> None:
-    """Make sure that the Raftyard in the folder `program` finds a Docker Compose for every file. A failure is only
-    reported, because the server itself does not need Compose."""
+    """Make sure that the Raftyard in the folder `program` finds a Docker Compose that can read any Compose file. A
+    failure is only reported, because the server itself does not need Compose."""
     has_pinned = is_pinned_build(program / INSTALLED)
     if not has_pinned and may_install_packages and _ask_system_version() < RECENT:
         _install_system_compose()
@@ -98,7 +98,7 @@ def _install_wheel(program: Path) -> str:
 
 
 def _ask_as_any_user(*command: str) -> tuple[int, ...]:
-    """Return the version of a program that all users have, unlike a plugin in the home directory of root."""
+    """Return the version of a program as installed for all users. Plugins in root's home directory are ignored."""
     return ask_version(command, {"PATH": SEARCHED, "DOCKER_CONFIG": "/nonexistent"})
 
 
@@ -116,7 +116,8 @@ def _install_system_compose() -> None:
 
 
 def _provide_buildx(*, may_install_packages: bool) -> None:
-    """Unlike version 2, our Compose has no BuildKit of its own, and Ubuntu's Docker comes without Buildx."""
+    """Install Buildx if Docker needs it, or report that it is missing. Unlike Compose 2, the version that we install
+    has no BuildKit of its own, and Ubuntu's Docker comes without Buildx."""
     if _ask_as_any_user("dockerd", "--version") < _DOCKER_WITHOUT_BUILDKIT:
         return
     if _ask_as_any_user("docker", "buildx", "version"):

@@ -1,4 +1,5 @@
-"""The other programs that a server uses: which are there, in which version, and how the distribution installs them."""
+"""The other programs that a server uses: finds out which versions are installed, and installs missing programs from the
+distribution's packages."""
 
 from __future__ import annotations
 
@@ -34,7 +35,8 @@ _IN_EPEL = ("btrfs-progs", "certbot", "restic")
 
 
 class Dependency(NamedTuple):
-    """`command` prints its version. `apt` and `dnf` are its packages, and are empty if that one does not install it."""
+    """A program that the server uses. `command` prints its version. `apt` and `dnf` name its package for each package
+    manager, and are empty if that one does not install it."""
 
     name: str
     command: str
@@ -77,8 +79,8 @@ class Found(NamedTuple):
 
 
 def provide_dependencies(settings: Settings, consent: Consent) -> bool:
-    """Say what is there, and install what is missing if the user agrees. Returns whether the user has agreed to
-    install packages. Raises Failed if that does not work."""
+    """Report which dependencies are installed, and install the missing ones if the user agrees. Returns whether the
+    user has agreed to install packages. Raises Failed if the installation fails."""
     found = look_for_dependencies(settings)
     for line in described(found):
         click.echo(line)
@@ -132,14 +134,16 @@ def missing_packages(found: Sequence[Found]) -> list[str]:
 
 
 def has_docker() -> bool:
-    """Whether the machine has Docker itself. The package podman-docker gives Docker's socket and command to Podman."""
+    """Check whether the machine has real Docker. With the package podman-docker, Docker's socket and command belong to
+    Podman."""
     if DOCKER_SOCKET.exists():
         return not _is_podman_socket(DOCKER_SOCKET)
     return _path("dockerd") is not None
 
 
 def _is_podman_socket(path: Path) -> bool:
-    """Ask the socket what it is. If it does not answer, a link to Podman's socket still tells."""
+    """Check whether an engine's socket belongs to Podman, by sending it a ping. If it does not answer, check whether it
+    is a link to Podman's socket."""
     with closing(HTTPConnection("engine")) as connection, suppress(OSError, HTTPException):
         connection.sock = socket.socket(socket.AF_UNIX)
         connection.sock.settimeout(_PING_S)
@@ -155,7 +159,8 @@ def has_podman() -> bool:
 
 
 def _select_offered(packages: list[str]) -> list[str]:
-    """Leave out and report the packages that dnf does not have, because it would then install none at all."""
+    """Return the packages that can be installed, and report those that dnf does not offer. If asked for one of those,
+    dnf would install nothing at all."""
     if _path("apt-get"):
         return packages
     lacking = [package for package in packages if package in _IN_EPEL and not offered_version(package)]
@@ -181,7 +186,8 @@ def _engine() -> Found:
 
 
 def _is_docker_a_snap() -> bool:
-    """Ask the engine where its data is. If it does not answer, look at what is installed."""
+    """Check whether Docker is installed as a snap, by asking the engine where its data is. If it does not answer, look
+    at which programs are installed."""
     try:
         folder = run("docker", "info", "--format={{.DockerRootDir}}", env={"PATH": SEARCHED}, timeout=_ANSWER_S).strip()
     except Failed:

@@ -1,4 +1,5 @@
-"""Keeps the settings of a server whose earlier version let systemd read them, which has another syntax."""
+"""Preserves the settings of a server during an upgrade from a version in which systemd read the settings file, with a
+different syntax."""
 
 from __future__ import annotations
 
@@ -14,7 +15,8 @@ _COMMENT = re.compile(r"\s*#.*")
 
 
 def with_values_kept(text: str) -> tuple[str, list[str]]:
-    """The text with the values that systemd has read, and what users should know about it."""
+    """Rewrite the text of a settings file so that its variables keep the values that systemd read from it. Returns the
+    new text, and notes for the user."""
     before = _read_by_systemd(text)
     # Such as comments that begin with a semicolon, and continued lines.
     text = with_lines(text, lambda binding: _as_comment(binding.original.string) if is_wrong(binding) else None)
@@ -50,5 +52,6 @@ def _read_by_systemd(text: str) -> dict[str, str]:
 
 
 def _unescaped(text: str, characters: str) -> str:
-    """A backslash at the end of a line continues it."""
+    """Remove the backslash before each of `characters`. A backslash at the end of a line joins it with the next
+    line."""
     return re.sub(rf"\\({characters})", lambda found: found[1].replace("\n", ""), text, flags=re.DOTALL)

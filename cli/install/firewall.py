@@ -22,7 +22,8 @@ _REFUSES_THE_REST = re.compile(r'-P INPUT DROP|-A INPUT (-m comment --comment ("
 
 
 class Opening(NamedTuple):
-    """`is_private`: its traffic is not encrypted, so only other hosts may reach it."""
+    """Ports to open for one purpose. `is_private` means that their traffic is not encrypted, so only the cluster's
+    other hosts may reach them."""
 
     ports: tuple[int | str, ...]
     protocols: tuple[str, ...]
@@ -45,7 +46,8 @@ def active_firewall() -> Firewall | None:
 
 
 def ports_to_open(settings: Settings, firewall: Firewall | None) -> Iterator[str]:
-    """The lines that say so. Nothing if no other machine can reach this server."""
+    """Yield lines that tell the user which ports to open, and how. Yields nothing if no other machine can reach this
+    server."""
     openings = list(_openings(settings))
     if not openings:
         return

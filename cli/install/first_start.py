@@ -26,7 +26,8 @@ INVITATION = "invitation.env"
 """The name of the file with the address and the token of a cluster."""
 TOKEN = "RAFTYARD_JOIN_TOKEN"
 _OPENS_API = "RAFTYARD_OPENS_API"
-"""A new host only opens its REST API to other machines if the inviting one has."""
+"""The variable that says whether the inviting host's REST API is open to other machines. A new host only opens its own
+API if it is."""
 
 
 def accepts_hosts(settings: Settings) -> bool:
@@ -35,14 +36,16 @@ def accepts_hosts(settings: Settings) -> bool:
 
 
 def found_cluster(settings: Settings) -> None:
-    """Let others join, if they can reach this machine."""
+    """Make the server start a new cluster that other hosts can join, if they can reach this machine and it is not a
+    host already."""
     is_host = (DATA / hosts_file.NAME).exists()
     if not is_host and accepts_hosts(settings):
         replace_file(FIRST_START, b"START=init\n")
 
 
 def invite(client: Client, reached_at: Callable[[str], str]) -> str:
-    """The invitation to a cluster. `reached_at` translates this host's address for the new one. Raises Failed."""
+    """Return the contents of an invitation file for this cluster. `reached_at` translates this host's address into one
+    that the new host can reach. Raises Failed."""
     command = client.ask("GET", "hosts/joining")["command"]
     if not command:
         raise Failed(
@@ -68,7 +71,8 @@ def accept(invitation: Path, settings: Settings) -> Settings:
 
 
 def _is_member(token: str, settings: Settings) -> bool:
-    """Whether this machine is a host of the cluster with this token. Raises Failed if it has another one."""
+    """Check whether this machine is already a host of the cluster with this token. Raises Failed if it belongs to
+    another cluster."""
     if not DATA.exists():
         return False
     from raftyard.actors.transport.joining import Token

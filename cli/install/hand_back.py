@@ -1,4 +1,5 @@
-"""Leaves the projects of an installed server so that Docker Compose continues with their data, as `down` does."""
+"""Hands the projects of an installed server back to Docker Compose, which can then continue with their data, as after
+`down`."""
 
 from __future__ import annotations
 
@@ -23,7 +24,8 @@ Stacks = Mapping[str, list[str]]
 
 
 def list_installed_stacks() -> Stacks | None:
-    """Ask the server, which also knows the services without containers. None if it does not answer."""
+    """Ask the installed server for its stacks, because it also knows the services that have no containers. Returns None
+    if it does not answer."""
     try:
         services = installed_client(ANSWER_S).all("services")["results"]
     except (RaftyardError, SettingError):
@@ -32,8 +34,8 @@ def list_installed_stacks() -> Stacks | None:
 
 
 def hand_back_stacks(stacks: Stacks | None, *, deletes_data: bool) -> bool:
-    """Leave placeholders with the anonymous volumes of these stacks, or else of all stacks that have containers. Data
-    that came from Compose is never deleted. Returns False if that has failed."""
+    """Create placeholder containers that hold the anonymous volumes of these stacks. If `stacks` is None, do this for
+    all stacks that have containers. Data that came from Compose is never deleted. Returns False on failure."""
     try:
         if (engine := _find_engine()) is None:
             return True

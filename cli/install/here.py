@@ -24,7 +24,7 @@ from .settings_file import cipher_of, write_settings
 
 
 class Installed(NamedTuple):
-    """`has_changed`: whether the server was started or restarted."""
+    """The result of an installation. `has_changed` is true if the server was started or restarted."""
 
     url: str
     settings: Settings

@@ -23,7 +23,8 @@ from .settings_file import edited_settings
 
 
 def with_translated_addresses(given: dict[str, str]) -> dict[str, str]:
-    """Behind 1:1 NAT, replace a public address to listen on by the private one that it leads to."""
+    """Return the settings adapted to 1:1 NAT: a public address to listen on is replaced by the private address that it
+    is translated to."""
     for name in ("DEFAULT_HOST", "PEER_HOST"):
         public = remote_ip(given.get(name, ""))
         if not public or is_own(public) or is_private(public):
@@ -38,7 +39,7 @@ def with_translated_addresses(given: dict[str, str]) -> dict[str, str]:
 
 
 def check_listening(settings: Settings) -> None:
-    """Raises Failed."""
+    """Raise Failed if the settings name an address that this machine does not have, or a port that is in use."""
     for name in ("DEFAULT_HOST", "PUBLISH_HOST", "WEB_HOST"):
         address = getattr(settings, name.lower())
         if address and not is_own(address):

@@ -29,10 +29,11 @@ from .dependencies import has_docker, has_podman
 SYSTEMD = Path("/run/systemd/system")
 """This folder exists if systemd has started the machine."""
 START_S = 600.0
-"""Long enough for a very slow machine. A server that fails is noticed at once."""
+"""How long to wait for the server to start: long enough for a very slow machine. A server that fails is noticed at
+once."""
 JOINED_S = 120.0
 ENGINE_S = 30.0
-"""An engine that was just installed may still be starting."""
+"""How long to wait for the container engine, which may still be starting if it was just installed."""
 ANSWER_S = 30.0
 MAX_ERROR_LINES = 12
 _SERVICE = UNIT.name
@@ -61,7 +62,7 @@ def check_machine(command: str) -> None:
 
 
 def create_user() -> None:
-    """The user of the server, who may use the container engine."""
+    """Create the server's user if it does not exist, and give it access to the container engine."""
     from grp import getgrnam  # Imported here, because Windows also loads this module.
     from pwd import getpwnam
 
@@ -131,7 +132,8 @@ def restart_service() -> None:
 
 
 def _wait_for_server(since_s: float) -> None:
-    """Raises StartFailed with the error that the server has logged since this time of day."""
+    """Wait until the server answers. Otherwise, raise StartFailed with the error that it has logged since `since_s`, a
+    Unix time."""
     restarts = _read_property("NRestarts")
     for is_answering in poll(_is_server_answering, START_S):
         if is_answering:

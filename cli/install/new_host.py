@@ -28,7 +28,7 @@ from .remote import install_there, missing_there, read_there
 from .shared_settings import pack_shared_settings
 
 _MARK = "raftyard: "
-"""Begins the answers of the other machine, whose login scripts may print, too."""
+"""The prefix that marks our script's output on the other machine, whose login scripts may also print something."""
 _LOOK_BACK = f"""
 caller=${{SSH_CONNECTION%% *}} port=$1
 shift
@@ -110,8 +110,11 @@ def _restart_with(name: str, address: str) -> None:
 
 
 def _look_back(machine: str, port: int = 0, candidates: Iterable[str] = ()) -> tuple[str, str]:
-    """Return the address from which the machine sees SSH connect, and the first address at which it reaches this port:
-    a candidate, or else that one. Each is empty if there is none."""
+    """Test over SSH how `machine` reaches this server. Returns two addresses, each of which is empty if there is none.
+
+    The first is the address that the machine sees the SSH connection come from. The second is the first address at
+    which it reaches `port`, trying the `candidates` and then the SSH connection's address.
+    """
     lines = read_there(machine, shlex.join(["sh", "-c", _LOOK_BACK, "sh", str(port), *candidates])).splitlines()
     answers = dict(line.removeprefix(_MARK).partition(" ")[::2] for line in lines if line.startswith(_MARK))
     caller, reached = remote_ip(answers.get("caller", "")), answers.get("reached", "")

@@ -1,7 +1,8 @@
-"""The program of the service: a virtual environment in /opt/raftyard for each version.
+"""The program that the service runs: a virtual environment in /opt/raftyard for each version.
 
-The one from which somebody runs `raftyard install` may be in a home directory that the user of the service cannot
-enter, or be deleted afterwards. Processes of the previous version, such as the proxy for published ports, keep theirs.
+The service cannot use the environment from which `raftyard install` is run, which may be in a home directory that the
+service's user cannot enter, or may be deleted later. Processes of the previous version, such as the proxy for published
+ports, keep using their own environment.
 """
 
 from __future__ import annotations
@@ -58,7 +59,8 @@ def install_program() -> None:
 
 
 def folder_for(wheel: Path) -> Path:
-    """Each version has its own, also between releases."""
+    """Return the folder in which a wheel is installed. Each build has its own folder, including builds between
+    releases."""
     return PROGRAMS / f"{version('raftyard')}-{sha256(wheel.read_bytes()).hexdigest()[:8]}"
 
 
@@ -74,7 +76,7 @@ def _python() -> Path:
 
 
 def replace_link(link: Path, target: Path) -> None:
-    """Replace a link at once."""
+    """Create or replace a symbolic link atomically."""
     if link.exists() and not link.is_symlink():
         raise Failed(f"{link} is another program; move it away, and run this command again")
     fresh = link.with_name(f".{link.name}.new")

@@ -23,7 +23,7 @@ from .ssh_agent import agent_variable
 from .wheel import pack_wheel
 
 MISSING = "missing packages: "
-"""Begins the line with which the other machine answers `--list-missing`."""
+"""The prefix of the line with which the other machine answers `--list-missing`."""
 _SCRIPTS = (*BUILD_SCRIPTS, "install_here.sh")
 _RECEIVE = """
 set -e

@@ -38,7 +38,8 @@ END_S = 10.0
 
 
 def other_hosts() -> int:
-    """How many other hosts would miss this one, as far as its server says so. None after it has left."""
+    """Count the other hosts in this host's cluster, according to its server. Returns 0 if this host has left, or its
+    server does not answer."""
     try:
         hosts = installed_client(ANSWER_S).ask("GET", "hosts")["results"]
     except (RaftyardError, SettingError):
@@ -47,7 +48,8 @@ def other_hosts() -> int:
 
 
 def remove_installation(*, delete_data: bool) -> None:
-    """Raises Failed."""
+    """Remove the server, its replicas and its user, and with `delete_data` also its data and settings. Raises
+    Failed."""
     stacks = list_installed_stacks()
     if succeeds("systemctl", "cat", UNIT.name):
         run("systemctl", "disable", "--quiet", "--now", UNIT.name)

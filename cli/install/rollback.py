@@ -47,7 +47,7 @@ def with_variables(text: str, variables: Mapping[str, str]) -> str:
 
 
 class _Installation:
-    """The files of the server that runs when this object is created."""
+    """A snapshot of the running server's files, from which it can be restored."""
 
     def __init__(self) -> None:
         self._text, self._changed_ns = read_text(SETTINGS), SETTINGS.stat().st_mtime_ns

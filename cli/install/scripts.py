@@ -7,7 +7,7 @@ from pathlib import Path
 BUILD_SCRIPTS = ("apt_update.sh", "provide_python.sh", "make_program.sh")
 """Together, they turn a wheel into the program of the service."""
 APT_WAIT_S = 600
-"""A new machine often installs its security updates just when Raftyard needs apt."""
+"""How long to wait for apt's lock. A new machine often installs its security updates just when Raftyard needs apt."""
 
 
 def script_path(name: str) -> Path:

@@ -17,7 +17,8 @@ from ..settings_text import line_of, variables_in
 
 
 def write_environment(settings: Path, environment: Path, address: Path) -> None:
-    """Raises Invalid, OSError and UnicodeDecodeError."""
+    """Convert the settings file into an `environment` file for systemd, and write the server's address to the public
+    `address` file. Raises Invalid, OSError and UnicodeDecodeError."""
     lines = {name: line_of(name, value) for name, value in variables_in(read_text(settings)).items()}
     replace_file(environment, "".join(lines.values()).encode())
     replace_file(address, "".join(lines.get(name, "") for name in ("DEFAULT_HOST", "PORT")).encode(), mode=PUBLIC)

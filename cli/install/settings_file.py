@@ -26,12 +26,12 @@ if TYPE_CHECKING:
     from raftyard.actors.storage.encryption import Cipher
 
 KEPT = HOME / SETTINGS.name
-"""Where `raftyard uninstall` leaves them, beside the data."""
+"""Where `raftyard uninstall` leaves the settings, next to the data."""
 
 
 def write_settings(given: Mapping[str, str], check: Callable[[Settings], None] = lambda settings: None) -> Settings:
-    """Change these settings in the file, which is created if it is missing. Raises Invalid before it changes
-    anything, as `check` may."""
+    """Change these settings in the file, which is created if it is missing. If the settings are invalid, or `check`
+    rejects them, Invalid is raised before anything changes."""
     text, notes = edited_settings(given)
     settings = checked(text)
     check(settings)

@@ -12,9 +12,11 @@ VARIABLE = "SSH_AUTH_SOCK"
 
 
 def agent_variable(environment: Mapping[str, str], parent: int, processes: Path = Path("/proc")) -> dict[str, str]:
-    """What to add to the environment of ssh. The process of sudo itself still has the caller's variables.
+    """Return the variable that ssh needs to find the caller's agent, or an empty dict. It is read from the sudo
+    process, which still has the caller's environment.
 
-    `parent` is the ID of the process that has started this one. Only a socket that belongs to the caller counts."""
+    `parent` is the ID of this process's parent. The socket is only used if it belongs to the caller.
+    """
     if VARIABLE in environment or not environment.get("SUDO_UID", "").isdecimal():
         return {}
     with suppress(OSError, ValueError):

@@ -32,7 +32,7 @@ WELL_S = 300.0
 
 
 def upgrade_hosts(client: Client, user: str | None) -> None:
-    """Raises Failed if a host is not well afterwards, and RaftyardError."""
+    """Upgrade all hosts, one at a time. Raises Failed if a host is unhealthy after its upgrade, and RaftyardError."""
     hosts = client.ask("GET", "hosts")["results"]
     if not hosts:
         _upgrade_only_server(client)
@@ -82,8 +82,8 @@ def _destination(host: Answer, user: str | None) -> str:
 
 @contextmanager
 def _replicas_stay(client: Client) -> Iterator[None]:
-    """Within this block, the replicas of a host that restarts are not replaced on others. For versions that
-    do not announce their restarts."""
+    """Pause the active nodes during this block, so that the replicas of a restarting host are not replaced on other
+    hosts. This is needed for versions that do not announce their restarts."""
     active = [node["id"] for node in client.nodes() if node["stats"].get("availability") == "active"]
     ready = _ready(client)
     try:
@@ -136,7 +136,8 @@ def _wait_until_well(client: Client, host: Answer, before: list[ProblemView]) ->
 
 
 def _until(is_done: Callable[[], bool]) -> bool:
-    """Whether it came to that in time. Servers that restart do not answer for a moment."""
+    """Wait until `is_done` returns true, and return whether it did within WELL_S. Errors are ignored, because a
+    restarting server does not answer for a moment."""
 
     def is_confirmed() -> bool:
         with suppress(RaftyardError):

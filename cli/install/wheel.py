@@ -16,12 +16,13 @@ _METADATA = {
     "entry_points.txt": "entry_points.txt",
     "licenses/LICENSE": "licenses/LICENSE",
 }
-"""The names in an installation, and in a wheel. The folder of a clone has the second one instead of the first."""
+"""Maps the names of metadata files in an installation to their names in a wheel. A clone has PKG-INFO instead of
+METADATA."""
 _KIND = "Wheel-Version: 1.0\nGenerator: raftyard\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 
 
 def pack_wheel(folder: Path) -> Path:
-    """Write the wheel to this folder. Equal programs make equal files."""
+    """Write the wheel to this folder, and return its path. The same program always produces an identical file."""
     installed = distribution("raftyard")
     name = f"raftyard-{installed.version}"
     contents = dict(read_program_files())

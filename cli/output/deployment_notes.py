@@ -32,8 +32,11 @@ def finish(
     follow: Callable[[], int] | None = None,
     is_new: Callable[[str], bool] = lambda _: True,
 ) -> None:
-    """Print the notes on a changed service or stack, and end with the exit code of `follow`, if the command waits.
-    Refusals are then reported by that. Notices are left out unless they are new, or say what answers."""
+    """Wait for a change with `follow`, if given, and print the server's notes on the changed service or stack.
+
+    If `follow` returns a nonzero exit code, the command ends with it. Refusals are not printed after `follow`, which
+    reports them itself. Notices are left out unless they are new, or say where services answer.
+    """
     notes: list[ProblemView] = changed.get("notes", [])
     if follow is not None:
         code = follow()
@@ -50,8 +53,8 @@ def finish(
 
 
 def seen_from_here(note: ProblemView, url: str) -> ProblemView:
-    """The note with addresses that work on this machine, which reaches the server at `url`. For the server,
-    `localhost` and `this machine` mean itself."""
+    """Rewrite the addresses in a note so that they work on this machine, which reaches the server at `url`. In the
+    server's notes, `localhost` and `this machine` mean the server's own machine."""
     host = urlsplit(url).hostname or "localhost"
     if host == "localhost" or is_loopback(host) or note["kind"] not in _ADDRESSES:
         return note
@@ -74,7 +77,8 @@ def _local_port(address: str) -> str:
 
 
 def _renewed(client: Client, changed: Mapping[str, Any], note: ProblemView) -> ProblemView:
-    """The volumes that an image declares are only known once it has been pulled."""
+    """Recompute a `stops-with-host` note after the deployment, because the volumes that an image declares are only
+    known once it has been pulled."""
     if note["kind"] == "stops-with-host":
         from raftyard.actors.problems.single_hosts import (
             single_host_note,  # It loads the whole state machine.

@@ -20,7 +20,8 @@ from .release_words import describe_release_event
 
 TOGETHER = ("link-", "tasks-", "membership-", "node-added", "node-removed", "node-down", "node-ready")
 NEAR_NS, LONGEST_NS = 100_000_000, 2_000_000_000
-"""Events of one kind share a line, unless they are further apart than this, or the first and the last are."""
+"""Events of one kind share a line if each follows the previous one within NEAR_NS, and the first one within
+LONGEST_NS."""
 
 _FIELD = re.compile(r"{(\w+)\b:?(\w*)}")
 _SCRIPT = files("raftyard.api").joinpath("page", "events", "templates.js").read_text(encoding="utf-8")
@@ -108,7 +109,8 @@ def _first_line(value: Any) -> str:
 
 
 def _is_told(before: list[Line], ended: Answer) -> bool:
-    """Whether this has already been reported, together with the exit code."""
+    """Check whether the end of these tasks has already been reported, with the exit code, by a `replica-exited`
+    line."""
     service = ended["data"]["service"]
     exits = [line for line in before if line.kind == "replica-exited"]
     return any(
@@ -126,7 +128,8 @@ def _belongs(line: Line, event: Answer) -> bool:
 
 
 def _filled(template: str, events: list[Answer]) -> str:
-    """The template with the fields of the last event, and of all events where `_OF_ALL` has a function."""
+    """Fill a template with the fields of the last event. Fields that have a function in `_OF_ALL` are computed from all
+    events."""
     fields = {"node": events[-1]["node"], "term": events[-1]["term"]} | events[-1]["data"]
 
     def value(field: re.Match[str]) -> str:

@@ -1,4 +1,4 @@
-"""Whether all is well, as the server says it, for `status`, `top` and `--wait`."""
+"""Fetches and formats the server's health report, for `status`, `top` and `--wait`."""
 
 from __future__ import annotations
 

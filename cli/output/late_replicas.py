@@ -9,11 +9,11 @@ from raftyard.api.client import Client
 
 MAX_SERVICES = 10
 MAX_REPLICAS = 3
-"""The limit for each service. Its other replicas usually have the same reason."""
+"""How many replicas are shown for each service. The others usually have the same reason."""
 
 
 def describe_late_replicas(client: Client, services: Sequence[str]) -> Iterator[str]:
-    """Yield the state and the reason of the replicas that do not simply run."""
+    """Yield the state and the reason of each replica that has a reason, or is neither running nor completed."""
     for service in services[:MAX_SERVICES]:
         try:
             rows = client.ask("GET", f"services/{service}/replicas")["results"]

@@ -1,4 +1,4 @@
-"""Prints the output of replicas, and what it lacks."""
+"""Prints the output of replicas, and says which lines are missing from it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,8 @@ def for_terminal(text: str) -> str:
 
 
 class LogPrinter:
-    """Prints lines after the names of their replicas. like_compose: all go to standard output, with their colours."""
+    """Prints log lines, each prefixed with the name of its replica. With `like_compose`, all lines go to standard
+    output, and keep their colours."""
 
     def __init__(self, names: Sequence[str], *, has_times: bool, like_compose: bool) -> None:
         self._width = max(map(len, names), default=0)

@@ -57,7 +57,7 @@ def _memory(mib: float) -> str:
 
 
 def _bars(samples: Samples) -> str:
-    """A bar for each part of the time, of which the highest has the full height."""
+    """Draw samples as a sparkline, with a bar for each part of the period. The largest value gets the full height."""
     width = min(_WIDTH, len(samples))
     parts = [samples[i * len(samples) // width : (i + 1) * len(samples) // width] for i in range(width)]
     most = max((_mean(part) for part in parts), default=0.0)
@@ -81,4 +81,4 @@ _TABLE: Table[Answer] = Table(
     Column("Highest", lambda row: _memory(_highest(row["memory"]))),
     Column("Memory over time", lambda row: _bars(row["memory"])),
 )
-"""The averages, and the highest ones of five minutes. 100 % is one core."""
+"""The table of average usage, and of the highest five-minute averages. 100 % is one core."""

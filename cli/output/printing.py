@@ -52,8 +52,8 @@ class Table(Generic[Row]):
         return Table(*(column for column in self.columns if column.title not in titles))
 
     def lines(self, rows: Iterable[Row], *, is_wide: bool = False, width: int | None = None) -> list[str]:
-        """The titles, and one line for each row. If they do not fit into `width`, notes follow below their rows, and
-        so do the widest other columns."""
+        """Format the titles, and one line for each row. If the lines are wider than `width`, notes move below their
+        rows, and if necessary so do the widest other columns."""
         rows = [*rows]
         columns = [
             column
@@ -89,7 +89,8 @@ class Table(Generic[Row]):
 
 
 def _select_overflow(columns: Sequence[Column[Row]], rows: Sequence[Row], width: int) -> list[Column[Row]]:
-    """Select the widest columns, until the others fit. The name, and what precedes it, stays."""
+    """Select the columns to move below their rows, widest first, until the others fit into `width`. The name column and
+    the columns before it never move."""
     widths = {column: 2 + max(map(len, _aligned([column], rows))) for column in columns}
     name = next(position for position, column in enumerate(columns) if not column.is_rare)
     excess, moved = sum(widths.values()) - 2 - width, []
@@ -118,7 +119,7 @@ class Rows(NamedTuple):
     """Whether there is one row, which is shown with a line for each column."""
 
     def lines(self, output: str | None) -> list[str]:
-        """The lines for the format `name` or `wide`, or without one."""
+        """Format the rows as lines. `output` is `name`, `wide`, or None for the default format."""
         if output == "name":
             return self.table.names(self.rows)
         if self.is_single:
@@ -131,7 +132,7 @@ Layout = Table[Any] | Callable[[Any], Iterable[str | Rows]]
 
 
 def lay_out(layout: Layout, answer: Answer, output: str | None) -> list[str]:
-    """Format a response as lines, in the format `name` or `wide`, or without one."""
+    """Format a response as lines. `output` is `name`, `wide`, or None for the default format."""
     lines = []
     for part in [Rows(layout, answer["results"])] if isinstance(layout, Table) else layout(answer):
         if isinstance(part, Rows):
@@ -142,7 +143,7 @@ def lay_out(layout: Layout, answer: Answer, output: str | None) -> list[str]:
 
 
 def _readable(value: Any) -> Any:
-    """Write labels as users do, and lists without brackets."""
+    """Format a value for a cell: a mapping as `a=1,b=2`, a list as `a,b`, and None as an empty string."""
     if value is None:
         return ""
     if isinstance(value, Mapping):

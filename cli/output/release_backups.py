@@ -1,4 +1,4 @@
-"""Words for the backups before releases."""
+"""Describes the backups that are made before releases."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def summarize_backups(backups: Iterable[ReleaseBackupView]) -> str:
 
 
 def echo_restore_advice(backups: Sequence[ReleaseBackupView], *, is_rolled_back: bool, err: bool = False) -> None:
-    """Print how to get the data back that undone releases may have damaged."""
+    """Print how to restore the data that a release may have damaged before it was undone."""
     for backup in backups:
         if "command" not in backup:
             missing = f"{backup['volume']} has no backup from before release {backup['release']}"

@@ -12,7 +12,8 @@ _OF_TASKS: dict[str, Column[Any]] = {column.title: column for column in TASKS.co
 
 
 class _ReplicaTable(Table[Answer]):
-    """On a terminal, reasons and further ports follow below their replica. Other programs get one line for each."""
+    """The table of replicas. On a terminal, reasons and additional ports follow below their replica. Other programs get
+    exactly one line per replica."""
 
     def names(self, rows: Iterable[Answer]) -> list[str]:
         """List the replicas that have a task, because scripts run commands in them."""

@@ -95,9 +95,9 @@ def follow(
 ) -> int:
     """Print the progress of a stack until the server's verdict is final, or the time is up. Returns the exit code.
 
-    `deployed` is the response to the deployment. With `is_quiet`, only problems are printed. `max_monitor_s` limits for
-    how long new services must run without a crash. After a success, warnings are only counted unless they are new.
-    `on_success` receives the verdict, for a summary in place of the progress.
+    `deployed` is the response to the deployment. With `is_quiet`, only problems are printed. `max_monitor_s` limits how
+    long new services must run without a crash. After a success, new warnings are printed, and known ones are only
+    counted. `on_success` is called with the verdict, to print a summary that replaces the progress.
     """
     return _follow(client, [deployed], deployed["name"], timeout_s, is_quiet, max_monitor_s, is_new, on_success)
 
@@ -118,13 +118,15 @@ def _follow(
     is_new: Callable[[str], bool] = lambda _: True,
     on_success: Callable[[RolloutView], None] | None = None,
 ) -> int:
-    """Print the progress until the verdict is final, and return the exit code. Names omit their `stack`."""
+    """Print the progress until the verdict is final, and return the exit code. Service names are shown without the
+    prefix of `stack`."""
     prefix = stack and f"{stack}_"
     reader = RolloutReader(client, versions_in(changed))
     screen, monitored_until_s = Screen(), math.inf
 
     def sleep(pause_s: float) -> None:
-        """Pause until the next question. The verdict usually follows soon after the monitoring, so ask often then."""
+        """Pause until the next poll. The verdict usually arrives soon after the monitoring period ends, so polls are
+        more frequent then."""
         left_s = monitored_until_s - time.monotonic()
         time.sleep(min(pause_s, max(left_s, MIN_PAUSE_S)) if left_s > -_FINISH_S else pause_s)
 
@@ -178,7 +180,8 @@ def _standing_of(name: str, service: ServiceRollout) -> Standing:
 
 
 def _list_ending_commands(rollout: RolloutView) -> list[Standing]:
-    """List the commands that end the awaited jobs on lines of their own, because a terminal truncates long lines."""
+    """Return a line for each command that would end an awaited job. They get their own lines because long lines are
+    truncated on a terminal."""
     commands = [service["ending_command"] for service in rollout["services"] if "ending_command" in service]
     return [Standing(service="", text=f"to end it: {command}") for command in commands if sys.stdout.isatty()]
 

@@ -42,7 +42,8 @@ def keep_showing(render: Callable[[int], list[str]], interval_s: float = 1.0) ->
 
 @contextmanager
 def interruptible(message: str = "") -> Iterator[None]:
-    """Ctrl-C is the normal way to end this, so it is not an error. `message` says what it does not end."""
+    """Treat Ctrl-C as a normal way to end the block, not as an error. `message` is then printed, to say what continues
+    regardless."""
     try:
         yield
     except KeyboardInterrupt:
@@ -108,7 +109,8 @@ def _other_screen() -> Iterator[None]:
 
 @contextmanager
 def _keys() -> Iterator[Callable[[float], list[str]]]:
-    """A function that waits for keys for this many seconds, without Enter. Special keys are escape sequences."""
+    """Read single keys without waiting for Enter. Yields a function that waits up to a number of seconds and returns
+    the keys that were pressed. Special keys are escape sequences."""
 
     def keys_within(seconds: float) -> list[str]:
         if not wait_for_input(sys.stdin.fileno(), seconds):

@@ -1,4 +1,5 @@
-"""Shows a database with standbys: its primary, how far each standby is, and whether it would survive a failure."""
+"""Shows a database with standbys: its primary, how far each standby is behind, and whether it would survive a
+failure."""
 
 from __future__ import annotations
 
@@ -14,7 +15,8 @@ UPGRADE_PHASES = {
 
 
 def standbys_of(standbys: Answer) -> Iterator[str]:
-    """A line for each member, the primary first, and one about the next failure."""
+    """Yield a line for each member, the primary first, and a line that says whether the database would survive a
+    failure."""
     for member in sorted(standbys["members"], key=lambda listed: listed["role"] != "primary"):
         where = "without a host" if member["node"] is None else f"on {member['node']}"
         lag = "" if member["lag_bytes"] is None else f", {_size(member['lag_bytes'])} behind"

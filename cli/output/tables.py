@@ -38,7 +38,8 @@ def _cpu(task: TaskView) -> str:
 
 
 def _memory(task: TaskView) -> str:
-    """Format the memory, which a kernel without that controller does not measure."""
+    """Format a replica's memory usage. It is empty if the kernel lacks the memory controller, and so does not measure
+    it."""
     used = (task.get("usage") or {}).get("memory_mib")
     return "" if used is None else f"{used:.0f} MiB"
 
@@ -70,7 +71,7 @@ _WHY: Column[ServiceSummary | ServiceLoad] = Column("Why", lambda service: servi
 SERVICES: Table[ServiceSummary] = Table(*_SERVICE_FIGURES, Column("Image", _image), _WHY)
 
 SERVICES_OF_STATS: Table[ServiceLoad] = Table(*_SERVICE_FIGURES, _WHY)
-"""The stats of a cluster contain no specs."""
+"""The table of services in a cluster's stats, which contain no specs and therefore no images."""
 
 SERVICES_WITH_USAGE: Table[ServiceLoad] = Table(
     *_SERVICE_FIGURES,
@@ -79,7 +80,7 @@ SERVICES_WITH_USAGE: Table[ServiceLoad] = Table(
     Column("Restarts", lambda service: service.get("restarts", 0), is_rare=True),
     _WHY,
 )
-"""The totals of all replicas. 100 % is one core, as in `docker stats`."""
+"""The table of services with the total usage of their replicas. 100 % is one core, as in `docker stats`."""
 
 TASKS: Table[TaskView] = Table(
     Column("Replica", lambda task: task.get("name") or f"{task['service']}.{task['slot']}"),
@@ -190,7 +191,8 @@ STACKS: Table[Answer] = Table(
 
 
 def _node_status(node: NodeView) -> str:
-    """Show a node's status. A broken node is also down once none of its replicas answers, but its health says more."""
+    """Show a node's status, or its health if that says more. For example, a broken node is also down once none of its
+    replicas answers, but is shown as broken."""
     health = node.get("health")
     return str(node["status"] or "") if health is None or (health, node["status"]) == ("degraded", "down") else health
 
@@ -285,4 +287,4 @@ TABLES: dict[str, Table[Any]] = {
     "receivers": RECEIVERS,
     "registries": REGISTRIES,
 }
-"""By the path of the list."""
+"""The table for each kind of object, by the path of its list in the API."""

@@ -190,7 +190,8 @@ def follow_list(client: Client, path: str) -> None:
 
 
 def _after(client: Client, path: str, kind: str) -> Answer:
-    """The backups of a volume, once this is no longer under way. Says what it is waiting for."""
+    """Wait until no job of this `kind` is under way, and return the volume's backups. Prints what the job is waiting
+    for."""
     said = ""
     for shown in poll_backups(client, path):
         if shown["under_way"] != kind:

@@ -33,7 +33,8 @@ class _Dumper(yaml.SafeDumper):
 
 
 def write_override(change: Document) -> str:
-    """Write a change as a Compose file. Equal settings for backups are only written once."""
+    """Format a change as a Compose file. Identical backup settings are written once, and then referenced by a YAML
+    anchor."""
     backups: list[Document] = []
 
     def share_backup(mapping: Document) -> Document:
@@ -53,14 +54,15 @@ def list_variables(change: Document) -> list[str]:
 
 
 def add_override(sources: Sources, file: Path) -> Sources:
-    """Return the sources with one more file. All others have to be named then, including the usual override."""
+    """Return the sources with `file` added as an override. Once one file is named, Compose finds none by itself, so all
+    others are named too, including the default override file."""
     files = sources.files or tuple([_shorten_path(path) for path in compose_files(sources)])
     folder = sources.project_directory or (str(project_folder(sources)) if files[0] == "-" else "")
     return sources._replace(files=(*files, str(file)), project_directory=folder)
 
 
 def check_destination(file: Path, sources: Sources) -> None:
-    """Refuse to replace a file of the user's. Raises Invalid."""
+    """Check that the advice can be saved to `file` without overwriting one of the user's own files. Raises Invalid."""
     if not file.parent.is_dir():
         raise Invalid(f"--save-advice: the directory {file.parent} does not exist")
     if any(file.resolve() == other.resolve() for other in compose_files(sources)):

@@ -72,7 +72,8 @@ class ProjectReader:
             raise Invalid(str(error)) from None
 
     def change_project(self, change: Document) -> Project | None:
-        """Read them with an override file. None if a deployment would refuse that."""
+        """Read the project with `change` applied as an override file. Returns None if a deployment would refuse the
+        result."""
         with TemporaryDirectory(prefix="raftyard-") as folder:
             file = Path(folder, "advice.yaml")
             file.write_text(write_override(change), encoding="utf-8")
@@ -137,7 +138,8 @@ def _relocate_paths(loaded: Loaded) -> dict[str, str]:
 
 
 def _write_relative(source: str, loaded: Loaded, folder: Path) -> str:
-    """Write a path as an override file has to. Paths in included files may start from another directory."""
+    """Return a relative path as it must be written in an override file. Paths in included files may be relative to
+    another directory."""
     path = loaded.relative[source]
     if os.path.realpath(folder / path) != os.path.realpath(source):
         path = Path(os.path.relpath(source, folder)).as_posix()

@@ -76,7 +76,8 @@ def _count_reservations(reservations: Answer) -> dict[str, int]:
 
 
 def _describe_host(nodes: list[Answer], own: Mapping[str, int]) -> RehearsedHost:
-    """Describe a host for the rehearsal, which gets back the resources that the stack has reserved there (`own`)."""
+    """Describe a host for the rehearsal. The resources that the stack has reserved there (`own`) count as free
+    again."""
     free: Counter[str] = Counter()
     for node in nodes:
         free.update({name: has - node.get("taken", {}).get(name, 0) for name, has in node.get("resources", {}).items()})

@@ -1,4 +1,4 @@
-"""Says which services still wait for a person after a lost host, a crash or a bad release, and why."""
+"""Says which services stay down until a person intervenes after a lost host, a crash or a bad release, and why."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from .words import list_names, list_services
 
 
 def list_remaining(report: Report) -> Iterator[str]:
-    """Yield a sentence for each reason. Services that are only down through others are left to the table."""
+    """Yield a sentence for each reason. Services that are only down because of a dependency are left out; the table
+    shows them."""
     reasons: dict[str, dict[str, None]] = {}
     for row in report.rows:
         waiting = [down.name for down in row.downtimes.values() if down.own_s == inf and not down.is_domain]

@@ -27,7 +27,7 @@ _REMEDIES = {
 
 
 def write_credits(report: Report) -> Iterator[str]:
-    """Yield the lines about each remedy and its effect. Services for which these are the same share an entry."""
+    """Yield lines that describe each remedy and its effect. Services with the same remedy and effect share an entry."""
     entries: dict[tuple[str, str], list[Advice]] = {}
     lasting = [advice for advice in report.advice if report.project.is_lasting(advice.service)]
     for advice in report.advice:
@@ -43,7 +43,8 @@ def write_credits(report: Report) -> Iterator[str]:
 
 
 def list_manual_steps(report: Report) -> Iterator[str]:
-    """Yield the advice against a lost host that no override file may contain."""
+    """Yield the advice for surviving a lost host that the user has to apply by hand, because it is unsafe in an
+    override file."""
     if not any(row.event.kind == "lose" for row in report.rows):
         return
     for data in list_anonymous_data(report.project):

@@ -1,4 +1,5 @@
-"""A rehearsal for people: its table, the advice with the table that it gives, and the assumptions."""
+"""Formats a rehearsal as text: its table, the advice, the table that results from following the advice, and the
+assumptions."""
 
 from __future__ import annotations
 
@@ -47,7 +48,7 @@ def write_result(report: Report) -> Iterator[str]:
 
 
 def write_conclusions(report: Report, *, with_advice: bool) -> Iterator[str]:
-    """Yield the remaining lines."""
+    """Yield the lines that follow the first table: the advice, what stays down, and the assumptions."""
     if with_advice and (advice := [*write_credits(report)]):
         yield from ("", "Advice:", *advice)
     if report.advised is not None:
@@ -60,7 +61,8 @@ def write_conclusions(report: Report, *, with_advice: bool) -> Iterator[str]:
 
 
 def _write_table(report: Report) -> list[str]:
-    """Long lists of names continue on further lines. DOWN and DATA share the room that the other columns leave."""
+    """Format the table of events. Long lists of names continue on further lines. The DOWN and DATA columns share the
+    width that the other columns leave."""
     project = report.project
     events = [wrap_text(row.event.name, _MAX_EVENT_WIDTH) for row in report.rows]
     outages = [[*_group_outages(project, row)] or [("nothing", "")] for row in report.rows]
@@ -79,7 +81,8 @@ def _write_table(report: Report) -> list[str]:
 
 
 def _share_room(room: int, left: Sequence[str], right: Sequence[str]) -> int:
-    """Return the width of the left one of two columns with these cells. If possible, no name has to be broken."""
+    """Split the width `room` between two columns with these cells, and return the width of the left column. If
+    possible, no name has to be broken."""
     width = max(room // 2, room - _measure_width(right))
     left_word, right_word = [_measure_width(" ".join(cells).split()) + len("  ") for cells in (left, right)]
     if left_word + right_word <= room:
@@ -104,7 +107,8 @@ def _list_fates(project: Project, row: Verdicts) -> list[str]:
 
 
 def _group_outages(project: Project, row: Verdicts) -> Iterator[tuple[str, str]]:
-    """Yield names with their downtime, the longest first. What is only down through others is in parentheses."""
+    """Yield groups of names with their downtime, the longest first. Names that are only down because of a dependency
+    are in parentheses."""
     groups: dict[str, list[Downtime]] = {}
     for down in sorted([down for down in row.downtimes.values() if down.down_s], key=lambda down: -down.down_s):
         time = _UNTIL.get(row.event.kind, "until repaired") if down.down_s == inf else write_time(down.down_s)

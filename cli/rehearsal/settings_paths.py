@@ -1,4 +1,4 @@
-"""Tells the settings and the source code of a project from its data, among the paths that services may write to."""
+"""Distinguishes a project's settings and source code from its data, among the paths that services may write to."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def _comes_with_project(path: RelativePath, contexts: list[Path]) -> bool:
 
 
 def _is_code(path: Path, contexts: list[Path]) -> bool:
-    """Check whether an image is built from this directory, which has no database."""
+    """Check whether an image is built from this directory, and the directory contains no database file."""
     try:
         is_built = any(path.resolve() in (context.resolve(), context.resolve() / "src") for context in contexts)
         return is_built and not any(file.suffix in (".db", ".sqlite", ".sqlite3") for file in path.iterdir())

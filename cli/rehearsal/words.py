@@ -29,7 +29,7 @@ def wrap_text(text: str, width: int = MAX_WIDTH, indent: str = "") -> list[str]:
 
 
 def wrap_item(text: str, bullet: str = "-") -> list[str]:
-    """Write an item of a list. It leaves room for the sign of a comment."""
+    """Wrap an item of a bulleted list. The lines leave room for the prefix `# `, so that they also fit in a comment."""
     return wrap_text(text, MAX_WIDTH - len("# "), f"{bullet} ")
 
 
@@ -64,7 +64,7 @@ def list_services(project: Project, services: Sequence[str]) -> str:
 
 
 def list_data_guesses(project: Project) -> Iterator[str]:
-    """Yield the guesses by which data may be missing from the result, in sentences."""
+    """Yield a sentence for each guess that could cause the result to overlook data."""
     stores = list_stores_without_volume(project)
     if stores:
         names = ", ".join(map(project.shorten, stores))

@@ -21,18 +21,19 @@ from ..output.event_sentences import Line, has_sentence, sentences
 
 WINDOW_S = 60.0
 MAX_LINES = {"changes": 1_000, "problems": 200, "decisions": 200, "activity": 200}
-"""The limits for one window, for each section of the history."""
+"""The maximum number of lines in one window, for each section of the history."""
 MAX_REPEATS = 10
-"""The limit in one window for lines of one kind about the same subject. Changes are exempt."""
+"""The maximum number of lines of one kind about the same subject in one window. Changes are exempt."""
 MAX_LINE = 1_000
 GATHER_S = 0.1
-"""Events that happen together share a line."""
+"""How long events are collected before they are logged, so that events that happen together share a line."""
 
 _log = logging.getLogger("raftyard.events")
 
 
 class EventLogger:
-    """Follows an event log after the event `since`, and omits the one that was already `printed`."""
+    """Logs the events that follow the event number `since`, except for the event number `printed`, which was already
+    shown."""
 
     def __init__(self, events: EventLog, since: int = 0, printed: int | None = None) -> None:
         self._events = events

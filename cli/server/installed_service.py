@@ -20,5 +20,6 @@ def is_installed_service(settings: Settings) -> bool:
 
 
 def is_python_gone() -> bool:
-    """Check whether this process has lost its Python, and can therefore neither load modules nor start its programs."""
+    """Check whether the Python installation of this process has been removed, so that it can neither load modules nor
+    start its programs."""
     return not all(map(os.path.exists, _PYTHON))

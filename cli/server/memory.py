@@ -19,7 +19,8 @@ _BLAS_THREADS = "OPENBLAS_NUM_THREADS"
 
 
 def prepare() -> None:
-    """Must be called before the server's modules are imported, and before its threads start."""
+    """Configure this process to use little memory. Must be called before the server's modules are imported, and before
+    its threads start."""
     # Only one thread runs Python at a time, so further heaps would only hold more free memory.
     if "MALLOC_ARENA_MAX" not in os.environ:
         _of_libc("mallopt")(_M_ARENA_MAX, 1)
@@ -32,8 +33,9 @@ def prepare() -> None:
 
 
 def _load_numpy_without_threads() -> None:
-    """NumPy's OpenBLAS would start a thread per processor, each of which spins for a tenth of a second. Our matrices
-    are too small for them. Programs that the server starts must not inherit the setting."""
+    """Import NumPy with OpenBLAS limited to one thread. It would otherwise start a thread per processor, each of which
+    spins for a tenth of a second, and our matrices are too small to benefit. The variable is removed afterwards,
+    because programs that the server starts must not inherit it."""
     if _BLAS_THREADS not in os.environ:
         os.environ[_BLAS_THREADS] = "1"
         import_module("numpy")
@@ -46,5 +48,5 @@ def release() -> None:
 
 
 def _of_libc(name: str) -> Callable[..., object]:
-    """A function of the GNU C library. With other libraries, it does nothing."""
+    """Return a function of the GNU C library, or a function that does nothing if the system has another library."""
     return getattr(ctypes.CDLL(None) if IS_LINUX else None, name, lambda *_: None)

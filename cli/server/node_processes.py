@@ -17,13 +17,13 @@ from .output import TO_JOIN
 
 MOST = 9
 REST, PEERS = 10, 20
-"""Where the processes' ports begin, as offsets from the first process's port. The nodes' own ports directly follow that
-port."""
+"""Where the REST ports and the peer ports of the processes begin, as offsets from the first process's port. The nodes'
+own ports directly follow that port."""
 JOIN = f"{TO_JOIN}raftyard "
 
 
 def run_processes(settings: Settings, environment: Mapping[str, str]) -> None:
-    """Start them, and stop them with this program. Raises CannotStart."""
+    """Start a process for each node, and stop them all when this program stops. Raises CannotStart."""
     if settings.data_dir is None or settings.clock == "virtual":
         raise CannotStart("processes store their data in directories of their own; omit --ephemeral and --clock")
     if settings.nodes > MOST:
@@ -55,7 +55,7 @@ class _Processes:
                 process.wait()
 
     def _start(self, number: int) -> None:
-        """Start a process. New ones start one after the other, so that each gets the next name."""
+        """Start the process of one node. New nodes start one after the other, so that each gets the next name."""
         folder = self._data / f"host-{number}"
         is_new = not (folder / "hosts.json").exists()
         words = ["serve"]
@@ -85,7 +85,8 @@ class _Processes:
         return {"LOG_LEVEL": "WARNING"} | dict(self._inherited) | {name: str(value) for name, value in own.items()}
 
     def _read(self, number: int, process: subprocess.Popen[str], ready: Event) -> None:
-        """The first one speaks for all."""
+        """Read the output of a process until it ends, and watch for the join command. Only the first process's output
+        is passed on."""
         assert process.stdout is not None
         for line in process.stdout:
             if line.startswith(JOIN):

@@ -10,7 +10,8 @@ TO_JOIN = "to add a host, run there: "
 
 
 def prints_to_journal() -> bool:
-    """Whether systemd stores what this process prints. Programs that it has started may have redirected that."""
+    """Check whether this process's output goes to systemd's journal. A program that systemd has started may have
+    redirected it."""
     try:
         output = os.fstat(1)
     except OSError:  # Closed.

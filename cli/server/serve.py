@@ -40,8 +40,8 @@ KNOWN_S = 5.0
 
 
 class _ServedYard(Yard):
-    """A Yard with the settings of the command line, in whose terms it gives advice. It can found or join a cluster of
-    several hosts."""
+    """A Yard that is configured by the command line, and phrases its advice in the command line's terms. It can create
+    or join a multi-host cluster."""
 
     def __init__(self, settings: Settings, order: Found | Join | None) -> None:
         self._prepare(seed=1)
@@ -87,7 +87,7 @@ def _curl_options(server: Assembly) -> str:
 
 
 def _elsewhere(settings: Settings) -> str:
-    """How to start on another port. Other commands also find it if it is in `.env`."""
+    """Tell the user how to start the server on another port. If the port is in `.env`, other commands find it, too."""
     if is_installed_service(settings):
         return f"sudo raftyard install --set PORT={_other_port(settings)}"
     return f"{_program()} --port {_other_port(settings)}, or PORT={_other_port(settings)} in .env"
@@ -167,7 +167,8 @@ def _kept(settings: Settings) -> str:
 
 
 def _announce_host(host: HostProcess, stop: StopRequest) -> None:
-    """Say how others join, once it is agreed on; with a cluster that has no majority that takes until it has."""
+    """Print the join command, once the cluster has agreed on it. A cluster without a majority cannot agree until it has
+    one again."""
     until = monotonic() + KNOWN_S
     while host.table.hosts.find(host.table.me) is None and monotonic() < until:
         if stop.wait(0.05):

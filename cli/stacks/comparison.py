@@ -79,7 +79,8 @@ def _compare_counts(specs: Mapping[str, ServiceSpec], containers: Sequence[Compo
 
 
 def _inspect_container(engine: LocalEngine, id: str) -> Inspected:
-    """The mount of a volume that stands for a directory of the host also gets that `Device`."""
+    """Inspect a container. Each volume mount gets an additional `Device` field, which names the host directory if the
+    volume stands for one."""
     with engine.docker() as docker:
         details: Inspected = docker.inspect_container(id)
     for mount in details.get("Mounts") or ():
@@ -90,7 +91,8 @@ def _inspect_container(engine: LocalEngine, id: str) -> Inspected:
 
 
 def _blame_variables(differences: Differences, sources: Sources, stack: str, document: dict[str, Any]) -> Differences:
-    """A text that differs is an edit, unless the reason is a variable that had a value for Compose."""
+    """Mark differences as losses if they are caused by a variable that had a value under Compose, but has none here.
+    Any other changed text counts as an intended edit."""
     texts = [(f"{stack}_{container.service}", found.field, found.before) for container, found in differences]
     lost = find_lost_variables(sources, stack, document, [text for text in texts if all(text)])
     blamed: Differences = []

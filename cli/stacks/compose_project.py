@@ -22,7 +22,8 @@ _DEFAULT_GRACE_S = 10
 
 
 class ComposeProject:
-    """Remembers the containers and networks as they were before the takeover. All methods raise ProjectError."""
+    """The containers and networks of a Compose project, remembered as they were before the takeover. All methods raise
+    ProjectError."""
 
     def __init__(self, engine: LocalEngine, name: str, containers: Sequence[ComposeContainer]) -> None:
         self._engine = engine
@@ -34,7 +35,8 @@ class ComposeProject:
         self._removed_networks: list[dict[str, Any]] = []
 
     def release(self) -> None:
-        """Stop the containers, offer their anonymous volumes, and free their names."""
+        """Stop the containers and rename them, which frees their names and marks their anonymous volumes as available
+        to the replicas."""
         run_in_order(find_dependents(self._list_dependencies()), self._stop_container)
         with self._engine.docker() as docker:
             for container in self._containers.values():
@@ -60,7 +62,8 @@ class ComposeProject:
                         docker.disconnect_container_from_network(id, network["Name"], force=True)
 
     def restore(self) -> None:
-        """Undo as much as has been released. The same containers run again, whatever the files now say."""
+        """Undo whatever `release` and `release_networks` have done. The same containers run again, whatever the files
+        now say."""
         with self._engine.docker() as docker:
             for network in self._removed_networks:
                 self._restore_network(docker, network)
@@ -70,7 +73,8 @@ class ComposeProject:
         run_in_order(self._list_dependencies(), self._start_container)
 
     def remove(self) -> None:
-        """Remove the containers without their volumes. With `restart: always`, a reboot would start them again."""
+        """Remove the containers, but not their volumes. Containers with `restart: always` would otherwise start again
+        after a reboot."""
         run_in_order(dict.fromkeys(self._containers, ()), self._remove_container)
 
     def list_unadopted_volumes(self) -> list[tuple[str, str, str]]:

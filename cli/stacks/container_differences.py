@@ -23,8 +23,9 @@ _ALL_ADDRESSES = ("", "0.0.0.0", "::")
 
 
 class Difference(NamedTuple):
-    """`text` continues the name of the service. A text of the spec has its `field`, such as `env.MODE`, and its value
-    `before`, which must not be shown."""
+    """One difference between a container and its replica. `text` describes it, and is printed after the name of the
+    service. If a text value of the spec differs, `field` names it, such as `env.MODE`, and `before` is its old value,
+    which must not be shown."""
 
     text: str
     is_loss: bool = False
@@ -33,7 +34,8 @@ class Difference(NamedTuple):
 
 
 class Comparison(NamedTuple):
-    """The `container` runs `image`, and the replica `next_image`. Each is empty if the engine does not have it."""
+    """Compares one container with the spec that would replace it. `image` is the container's image, and `next_image` is
+    the replica's. Each is empty if the engine does not have it."""
 
     stack: str
     spec: ServiceSpec
@@ -98,7 +100,8 @@ class Comparison(NamedTuple):
         return f"the volume {name_in_stack(mount, mount.source, self.stack)}" if mount.source else "a new volume"
 
     def _compare_variables(self) -> Iterator[Difference]:
-        """Variables that only come from the image change with it."""
+        """Find the variables that would change. Those that only come from the image are expected to change with it, and
+        are no loss."""
         now, inherited = _variables_of(self.container), _variables_of(self.image or self.next_image)
         given = dict.fromkeys(self.spec.engine_options.unset_env, "") | self.spec.env
         for name in now | given:
@@ -164,7 +167,8 @@ class Comparison(NamedTuple):
 
 
 def _loses_files(mount: Inspected, wanted: Mount | None) -> bool:
-    """Check whether written data would stay behind, or files to read would become an empty directory."""
+    """Check whether replacing a mount with `wanted` would leave written data behind, or replace files that the service
+    reads with an empty directory."""
     if mount["Type"] == "volume" and not is_anonymous_name(mount["Name"]):
         has_files = True  # Its driver may keep them anywhere.
     else:
@@ -176,7 +180,7 @@ def _loses_files(mount: Inspected, wanted: Mount | None) -> bool:
 
 
 def _has_content(path: str) -> bool:
-    """What cannot be read may have content."""
+    """Check whether a file or directory has any content. If it cannot be read, assume that it does."""
     try:
         if os.path.isdir(path):
             with os.scandir(path) as entries:
@@ -194,7 +198,8 @@ def _variables_of(inspected: Inspected) -> dict[str, str]:
 
 
 def _words(given: Any) -> list[str]:
-    """Engines write "nothing" in several ways."""
+    """Normalize a command, entrypoint or user to a list of words. Engines write "nothing" in several ways, which all
+    become an empty list."""
     words = [given] if isinstance(given, str) else list(given or ())
     return [] if words == [""] else words
 

@@ -1,5 +1,5 @@
-"""Secrets and configs are copies here, while Compose mounts their files. Says so, and finds the files that have changed
-since they were deployed."""
+"""Raftyard copies the files of secrets and configs, whereas Compose mounts them. This module tells the user so, and
+finds the files that have changed since they were deployed."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ from ..client.lookups import find_stack
 
 
 def describe_copies(sources: Sources, stack: str, services: Collection[str]) -> str:
-    """Name the files that a takeover of these services begins to copy. Empty if there are none."""
+    """Return a note that lists the files that become copies when these services are taken over, or an empty string if
+    there are none."""
     files = [file for file in load(sources, stack).copied if file.service in services]
     if not files:
         return ""
@@ -34,8 +35,9 @@ def describe_copies(sources: Sources, stack: str, services: Collection[str]) -> 
 
 
 def describe_changed_files(client: Client, stack: str, services: Collection[str]) -> list[str]:
-    """Name the files of the project in this directory that differ from their deployed copies in these services, which
-    have their full names. Empty outside a project, and if its files cannot be read."""
+    """Return a line for each file of the project in this directory that differs from its deployed copy in these
+    services, which are given by their full names. The list is empty outside a project, or if its files cannot be
+    read."""
     sources = Sources()
     # Other commands have to work whatever state the project's files are in.
     with suppress(RaftyardError, WrongFile, OSError):
@@ -62,7 +64,8 @@ def _describe_changes(client: Client, sources: Sources, stack: str, names: Colle
 def _select_changed(
     client: Client, service: Mapping[str, Any], files: list[CopiedFile], document: Mapping[str, Any]
 ) -> list[CopiedFile]:
-    """Have the server compare the contents, in a plan. It shows neither secrets nor their digests."""
+    """Return the files that differ from their deployed copies. The server compares the contents in a plan, because it
+    reveals neither secrets nor their digests."""
     if not files:
         return []
     patch = {file.kind: [dict(mounted) for mounted in service["spec"].get(file.kind, ())] for file in files}

@@ -52,8 +52,8 @@ def echo_rollback_warnings(plan: Mapping[str, Any]) -> None:
 
 
 def confirm_rollbacks(plans: Sequence[Mapping[str, Any]], *, is_agreed: bool, advice: str = "add --yes") -> None:
-    """Ask a terminal about any warning in these plans. A script only stops at their `risks`, and gets the `advice` on
-    how to accept them. Raises Failed."""
+    """On a terminal, ask for confirmation if these plans have any warnings. Without a terminal, only their `risks` stop
+    the rollback, and the error includes `advice` on how to accept them. Raises Failed."""
     if is_agreed or not any(map(has_warnings, plans)):
         return
     if is_attended():

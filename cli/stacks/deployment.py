@@ -49,9 +49,10 @@ if TYPE_CHECKING:
 UP_MONITOR_S = 0.5
 """How long `up` watches a new service that has no health check."""
 TAKEOVER_MONITOR_S = 2.0
-"""How long a takeover watches such a service, before it removes the containers of Docker Compose."""
+"""How long a takeover watches a service that has no health check, before it removes the containers of Docker
+Compose."""
 _STACK_NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]*")
-"""Docker refuses containers and networks with other names."""
+"""The valid names of stacks. Docker refuses containers and networks with other names."""
 
 Document = dict[str, Any]
 """The merged Compose files, as the server receives them."""
@@ -127,8 +128,8 @@ def _warn_of_earlier_data(client: Client, deployment: Deployment, facts: ServerF
 
 
 def _ask_about_dangers(client: Client, deployment: Deployment, document: Document) -> Deployment:
-    """On a terminal, have the user accept what the deployment destroys. Returns the deployment, which then requires
-    the version of the stack that the user has seen."""
+    """On a terminal, ask the user to accept what the deployment would destroy. If they were asked, the returned
+    deployment requires the version of the stack that they have seen."""
     if deployment.is_agreed or not is_attended():
         return deployment
     try:
@@ -203,8 +204,8 @@ def _put_stack(client: Client, deployment: Deployment, document: Document) -> St
 def _follow_release(
     client: Client, deployment: Deployment, facts: ServerFacts, document: Document, deployed: StackDetail, notes: Notes
 ) -> StackDetail | None:
-    """Restart what has to be restarted, and report the result. Returns the stack only if its release has failed. Raises
-    Exit if the time is up, which is no failure."""
+    """Restart what has to be restarted, and report the result. Returns the stack if its release has failed, and
+    otherwise None. Raises Exit on a timeout, which does not count as a failure."""
     if facts.stack is not None:
         deployed = force_restarts(client, deployment, document, facts.stack, deployed)
     if deployment.choice.names:
@@ -226,8 +227,8 @@ def _select_chosen_services(deployed: StackDetail, document: Document) -> StackD
 
 
 def _offer_logins(client: Client, deployment: Deployment, deployed: StackDetail) -> bool:
-    """Offer to store the user's registry logins if pulls were denied, and return whether they have agreed. `--yes` is
-    no consent to that."""
+    """Offer to store the user's registry logins if pulls were denied, and return whether they have agreed. `--yes` does
+    not count as consent to this."""
     from .logins import offer_logins
 
     may_ask = is_attended() and not (deployment.is_agreed or deployment.is_json)

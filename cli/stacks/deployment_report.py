@@ -128,7 +128,8 @@ def warn_of_other_releases(client: Client, facts: ServerFacts, deployed: StackDe
 
 
 def _warn_of_rejected_images(stack: StackDetail) -> None:
-    """Say which services do not follow their tags. The next build replaces a rejected one anyway."""
+    """Warn about services that keep their old image because the newer one with the same tag was rolled back. Built
+    services are skipped, because the next build replaces a rejected image anyway."""
     for service in stack["services"]:
         if service.get("has_rejected_image") and not service["spec"].get("force_update"):
             why = f"{service['name']} keeps its image, because the newer {service['spec']['image']} was rolled back"
@@ -145,7 +146,8 @@ def _echo_missing_settings(deployed: StackDetail, notes: Notes) -> None:
 
 
 def _warn_about_network(deployed: StackDetail, notes: Notes, engine: LocalEngine | None) -> StackDetail:
-    """Print what may keep services from working. Returns the stack, whose notes call no blocked port reachable."""
+    """Print warnings about the network and the firewall, which may keep services from working. Returns the stack with
+    its notes corrected, so that no blocked port is described as reachable."""
     specs = read_stored_specs(deployed)
     for note in describe_trusted_ranges(specs, reads_files=engine is not None):
         notes.tell(note)

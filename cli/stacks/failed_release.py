@@ -20,8 +20,9 @@ if TYPE_CHECKING:
 
 
 def undo_failed_release(client: Client, deployment: Deployment, deployed: StackDetail) -> None:
-    """Roll back what a deployment has changed, and wait for that. The server refuses if it has made no release, or if
-    a newer one exists. Raises Failed, but never Exit, because the deployment has failed whatever happens here."""
+    """Roll back what a deployment has changed, and wait for the rollback. The server refuses if the deployment has made
+    no release, or if a newer release exists. Raises Failed, but never Exit, because the deployment has failed whatever
+    happens here."""
     options = RollbackOptions(deployment.timeout_s, is_agreed=deployment.is_agreed, undo=deployed["log_index"])
     # With --json, standard output only has the deployment.
     output = sys.stderr if deployment.is_json else sys.stdout

@@ -1,4 +1,5 @@
-"""Finds the containers of Docker Compose that already fail, and would therefore fail a takeover after its outage."""
+"""Finds the containers of Docker Compose that are already failing. They would make a takeover fail, after it has caused
+an outage."""
 
 from __future__ import annotations
 
@@ -20,9 +21,9 @@ from .container_differences import Inspected
 
 MAX_QUOTED_CHARACTERS = 1_500
 MAX_START_S = 35.0
-"""By default, Docker runs the first health check after 30 s."""
+"""How long to wait for a health check's verdict. By default, Docker runs the first check after 30 s."""
 STABLE_S = 10.0
-"""Docker also considers a container to have recovered once it has run for this long."""
+"""A restarted container counts as recovered once it has run for this long, as it does for Docker."""
 
 
 def describe_failing(

@@ -42,7 +42,8 @@ def echo_note(note: str) -> None:
 
 
 def echo_warnings(warnings: list[StackWarning], label: str, tell: Callable[[str], None] = echo_note) -> None:
-    """Print each wrong `x-raftyard` with its reason. `tell` gets the other warnings, most of them in one line."""
+    """Print each invalid `x-raftyard` entry with its reason. The other warnings are passed to `tell`, most of them
+    combined in one line."""
     messages = [(warning["path"], warning["message"]) for warning in warnings]
     for line in describe_wrong_extensions(messages)[:_MAX_SHOWN]:
         echo_note(f"{label}: {printable(line)}")

@@ -11,7 +11,8 @@ _HARMLESS_TARGETS = ("ACCEPT", "RETURN", "LOG", "NFLOG")
 
 
 def is_blocked_by_ufw(status: str, port: int, protocol: str) -> bool:
-    """Check whether ufw lets no other machine reach a port of this one. `status`: of `ufw status verbose`."""
+    """Check whether ufw blocks a port of this machine for all other machines. `status` is the output of `ufw status
+    verbose`."""
     if "Status: active" not in status:
         return False
     for line in status.splitlines():
@@ -27,13 +28,14 @@ def is_blocked_by_ufw(status: str, port: int, protocol: str) -> bool:
 
 
 def _covers_destination(words: list[str], port: int, protocol: str) -> bool:
-    """A destination without ports covers all of them."""
+    """Check whether the destination of a ufw rule covers this port. A destination without ports covers all of them."""
     ports = next(filter(None, map(_UFW_PORTS.fullmatch, words)), None)
     return ports is None or (ports[2] in (None, protocol) and _is_listed(port, ports[1]))
 
 
 def is_guarded_in_docker(chain: str, published: int, target: int, protocol: str) -> bool:
-    """Check whether a rule would restrict a port if Docker published it. `chain`: of `iptables -S DOCKER-USER`."""
+    """Check whether a rule would restrict a port if Docker published it. `chain` is the output of `iptables -S
+    DOCKER-USER`."""
     for words in [line.split() for line in chain.splitlines() if line.startswith("-A ")]:
         # What follows a negation matches nearly everything.
         triples = zip(["", *words], words, words[1:], strict=False)
@@ -48,6 +50,6 @@ def is_guarded_in_docker(chain: str, published: int, target: int, protocol: str)
 
 
 def _is_listed(port: int, ports: str) -> bool:
-    """`ports`: such as `80,8000:8100`."""
+    """Check whether a port is in a list of ports and ranges, such as `80,8000:8100`."""
     bounds = [[int(number) for number in part.split(":") if number.isdecimal()] for part in ports.split(",")]
     return any(pair and pair[0] <= port <= pair[-1] for pair in bounds)

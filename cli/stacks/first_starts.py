@@ -1,6 +1,6 @@
 """Finds the starts that a failed takeover must not interrupt (`docs/decisions/interruptions.md`).
 
-An image that has run under Compose has already imported or migrated its data, so it never delays the way back.
+An image that has run under Compose has already imported or migrated its data, so it never delays the return to Compose.
 """
 
 from __future__ import annotations
@@ -51,7 +51,8 @@ def _has_writable_volume(container: Mapping[str, Any]) -> bool:
 
 
 def _identify_image(engine: LocalEngine, container: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return the layers of a container's image. Another build of the same files has them, too, but another ID."""
+    """Identify a container's image by its layers. Another build of the same files has the same layers, but a different
+    ID."""
     try:
         with engine.docker() as docker:
             return tuple(docker.inspect_image(container["ImageID"])["RootFS"].get("Layers") or ())

@@ -32,8 +32,8 @@ Specs = Mapping[str, ServiceSpec]
 
 
 class HostFirewall:
-    """The rules of the server's machine, which are read when a port needs them. `published_at` is the address of ports
-    that name none."""
+    """The firewall rules of the server's machine, which are read when they are first needed. `published_at` is the
+    address on which ports are published if they do not specify one."""
 
     def __init__(self, published_at: str) -> None:
         self._published_at = published_at
@@ -56,7 +56,8 @@ class HostFirewall:
                     )
 
     def correct_addresses(self, note: ProblemView, specs: Specs) -> list[ProblemView]:
-        """Split a note about what answers for other machines, if ufw blocks some of it."""
+        """Correct a note that says which addresses answer other machines. If ufw blocks some of them, they move to a
+        separate note."""
         if note["kind"] != "answers-others":
             return [note]
         blocked: dict[str, list[str]] = {}
@@ -97,8 +98,8 @@ class HostFirewall:
 
 
 def describe_all_ports(client: Client, answered: Mapping[str, object]) -> list[str]:
-    """Return the warnings about the proxied ports of these specs, as the server has sent them. There are none
-    unless it runs on this machine."""
+    """Return the firewall warnings for the proxied ports of these specs, which are given as the server has sent them.
+    There are none unless the server runs on this machine."""
     host = describe_host(client)
     if not (host.is_here and host.socket):
         return []
@@ -107,7 +108,7 @@ def describe_all_ports(client: Client, answered: Mapping[str, object]) -> list[s
 
 
 def _read_rules(*command: str) -> str:
-    """Return nothing if the program is missing, or refuses this user."""
+    """Return the output of a firewall command, or an empty string if the program is missing or refuses this user."""
     path = os.pathsep.join(filter(None, (os.environ.get("PATH"), SEARCHED)))
     with suppress(Failed):
         return run(*command, env=os.environ | {"LC_ALL": "C", "LANGUAGE": "C", "PATH": path}, timeout=MAX_READ_S)

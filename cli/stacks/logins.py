@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
 
 def offer_logins(client: Client, deployed: StackDetail, *, may_ask: bool) -> bool:
-    """After a failed deployment, pass on the logins that the user agrees to, or name the command for that. Returns
-    whether the cluster has a new one."""
+    """After a failed deployment, send the cluster the registry logins that the user agrees to share, or print the
+    command that does so. Returns whether the cluster has received a new login."""
     rollout = RolloutReader(client, versions_in([deployed])).read(0.0)
     problems = [service["problem"] for service in rollout["services"] if "problem" in service] + rollout["problems"]
     denied = [problem["denied_image"] for problem in problems if "denied_image" in problem]

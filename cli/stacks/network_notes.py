@@ -59,8 +59,9 @@ def describe_differences(stack: StackDetail, server_notes: Iterable[ProblemView]
 
 
 def describe_ports(specs: Specs, single: Collection[str], warned: Collection[str]) -> Iterator[str]:
-    """Say who publishes the ports that no takeover has kept. `single` are the services that cannot run twice, and
-    `warned` are the services whose hidden client addresses the server has already pointed out."""
+    """Yield notes on who publishes the ports, except for ports that a takeover has left to Docker. `single` are the
+    services that cannot run twice. `warned` are the services for which the server has already warned that client
+    addresses are hidden."""
     specs = {name: spec for name, spec in specs.items() if not has_docker_ports(spec)}
     proxied = [name for name, spec in specs.items() if any(map(is_proxied, spec.ports))]
     if direct := [name for name, spec in specs.items() if has_direct_ports(spec) and name not in proxied]:
@@ -97,8 +98,8 @@ def _describe_overlap(specs: Specs) -> Iterator[str]:
 
 
 def describe_trusted_ranges(specs: Specs, *, reads_files: bool) -> Iterator[str]:
-    """Point out settings that trust Docker's addresses in a stack that has ours. `reads_files`: whether the mounted
-    files are on this machine."""
+    """Warn about settings that trust Docker's address range in a stack that has Raftyard's addresses. With
+    `reads_files`, mounted files are on this machine, and are searched, too."""
     subnets = [subnet for spec in specs.values() for subnet in _list_subnets(spec)]
     given = [IPv4Network(subnet, strict=False) for subnet in subnets if ":" not in subnet]
     for name, spec in specs.items():

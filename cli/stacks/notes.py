@@ -1,4 +1,4 @@
-"""Has `raftyard up` print each note when it becomes true, instead of with every deployment.
+"""Makes `raftyard up` print each note once, when it starts to apply, instead of with every deployment.
 
 The stack stores the digests of the notes that were true at its last successful deployment, so this also works from
 another machine, or in CI.
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Notes:
-    """The notes of one deployment. Without the `stack` as it was before, all of them are new."""
+    """The notes of one deployment. `stack` is the stack as it was before; without it, all notes are new."""
 
     def __init__(self, stack: StackDetail | None = None) -> None:
         self._known = frozenset(stack.get("shown_notes", ()) if stack else ())
@@ -29,7 +29,7 @@ class Notes:
         self._told: set[str] = set()
 
     def is_new(self, note: str) -> bool:
-        """Record that a note is true, and check whether it has to be printed."""
+        """Record that a note applies to this deployment, and return whether it is new and has to be printed."""
         digest = sha256(note.encode(errors="replace")).hexdigest()[:12]
         self._digests[digest] = None
         return digest not in self._known
@@ -41,7 +41,8 @@ class Notes:
             echo_wrapped(f"raftyard: {note}", err=True)
 
     def store(self, client: Client, deployed: StackDetail) -> None:
-        """Have the stack remember the notes, if the server can. Otherwise, they are printed again."""
+        """Store the digests of the notes in the stack, if the server supports that. Otherwise, the notes are printed
+        again next time."""
         digests = sorted(self._digests)[:MAX_NOTES]
         if deployed.get("shown_notes", digests) != digests:
             with suppress(RaftyardError):

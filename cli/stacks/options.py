@@ -1,4 +1,5 @@
-"""The options that select the files of a Compose project. `ps` has them too, so the readers of files load late."""
+"""The options that select the files of a Compose project. `ps` has them too and must start quickly, so the modules that
+read the files are imported late."""
 
 from __future__ import annotations
 
@@ -61,8 +62,8 @@ def with_project(command: _Command) -> _Command:
 
 
 def with_selection(*, has_short_options: bool = True, argument: str = "names") -> Callable[[_Command], _Command]:
-    """Add the argument `[NAME]...` and the options that select a project. The command receives `selection`.
-    `argument` is the name that Click knows the argument by, which released commands keep."""
+    """Add the argument `[NAME]...` and the options that select a project. The command receives `selection`. `argument`
+    is Click's internal name for the argument, which must not change in commands that have been released."""
 
     def add(command: _Command) -> _Command:
         @click.argument(argument, nargs=-1, metavar="[NAME]...", shell_complete=names_of("services"))

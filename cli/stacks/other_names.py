@@ -74,8 +74,11 @@ def warn_of_unadopted_volumes(engine: LocalEngine, name: str) -> None:
 def _find_named_volumes(
     client: Client, engine: LocalEngine | None, name: str, document: dict[str, Any], aliases: Collection[str]
 ) -> dict[str, list[str]]:
-    """List the counterparts of the stack's missing volumes, by project. Besides the `aliases` of this project, any
-    project counts that has left all of them unused, because its directory may have been renamed."""
+    """Find volumes of other projects that correspond to the stack's missing volumes, and return them by project.
+
+    The `aliases` of this project always count. Any other project counts if it has all of these volumes and none is in
+    use, because the directory may have been renamed.
+    """
     declared = document.get("volumes")
     if not declared or not isinstance(declared, dict):
         return {}

@@ -62,13 +62,14 @@ def list_stack_containers(engine: LocalEngine, stack: str = "") -> list[Mapping[
 
 
 def hand_back_volumes(engine: LocalEngine, stack: str, services: Collection[str], *, if_adopted: bool = False) -> None:
-    """Leave the anonymous volumes of these services to the next `up` of either program, or only the adopted ones."""
+    """Leave the anonymous volumes of these services for the next `up` of Raftyard or Compose. With `if_adopted`, this
+    only applies to volumes that were adopted from Compose."""
     leave_placeholders(engine, stack, _list_slot_volumes(engine, stack, services, if_adopted=if_adopted))
 
 
 def leave_placeholders(engine: LocalEngine, project: str, slots: SlotVolumes) -> None:
-    """Create the containers from which Compose inherits these anonymous volumes. They also replace the containers of an
-    interrupted takeover, which have lost their networks."""
+    """Create the placeholder containers from which Compose inherits these anonymous volumes. Placeholders also replace
+    the containers of an interrupted takeover, which have lost their networks."""
     containers = engine.list_compose_containers(project)
     offers = [container for container in containers if container.is_offer and not container.is_placeholder]
     offered = {(container.service, container.number): container.anonymous_volumes for container in offers}

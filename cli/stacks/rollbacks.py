@@ -24,7 +24,8 @@ if TYPE_CHECKING:
 
 
 class RollbackOptions(NamedTuple):
-    """Without a target, the server chooses one. With `wait_s`, the command waits for the replicas, and raises Exit."""
+    """The options of a rollback. Without a target release or version, the server chooses one. With `wait_s`, the
+    command waits for the replicas, and raises Exit."""
 
     wait_s: float | None
     to_release: int | None = None
@@ -36,7 +37,8 @@ class RollbackOptions(NamedTuple):
 
 
 def roll_back_whole_stack(client: Client, name: str, version: int | None, options: RollbackOptions) -> None:
-    """Show the plan, ask if it has risks, and roll back. With a `version`, the stack must still have that."""
+    """Show the plan, ask if it has risks, and roll back. If `version` is given, the stack must still have that
+    version."""
     path = f"stacks/{name}/rollback"
     plan = client.ask("GET", path, to_release=options.to_release, undo=options.undo)
     _echo_plan(f"stack {name}", plan, name)

@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
 
 class Selected(NamedTuple):
-    """A service, or its replica in a slot. `is_named`: the user has not just selected its whole stack."""
+    """A selected service, or its replica in `slot`. `is_named` is true if the user has named it, and false if it was
+    selected as part of its stack."""
 
     service: ServiceSummary
     slot: int | None = None
@@ -32,8 +33,8 @@ class Selection(NamedTuple):
     project: str
 
     def resolve(self, client: Client) -> list[Selected]:
-        """Look up all names, or without any, the whole project. Unknown services only have a name, because the logs of
-        a removed service remain. Raises Failed and NotFound."""
+        """Look up all names, or the whole project if there are none. An unknown service is returned with only its name,
+        because the logs of a removed service can still be read. Raises Failed and NotFound."""
         if not self.names:
             stack = read_stack(client, self.project or require_project_name())
             return [Selected(service) for service in stack["services"]]
@@ -41,7 +42,8 @@ class Selection(NamedTuple):
         return list({(match.service["name"], match.slot): match for match in matches}.values())
 
     def resolve_services(self, client: Client, *, allows_replicas: bool = False) -> list[Selected]:
-        """Look up the names for a command that needs existing services, and usually whole ones."""
+        """Look up the names for a command that needs existing services. Single replicas are refused, unless
+        `allows_replicas` is set."""
         matches = self.resolve(client)
         for service, slot, _ in matches:
             if service.keys() == {"name"}:

@@ -87,8 +87,9 @@ class Takeover:
         self.containers = [container for container in containers if container.service in self._services]
 
     def keep_ports_and_networks(self) -> None:
-        """Let the document leave the ports to Docker, and on a single server the networks. A stack that is only taken
-        back from Compose keeps what it had."""
+        """Change the document so that Docker keeps publishing the ports, and on a single server also keeps the
+        networks. A stack that was deployed here before, and is only taken back from Compose, keeps its earlier
+        settings."""
         services = self._stack["services"] if self._stack else []
         if any(service.get("like_compose") for service in services):
             self._keeps_networks = uses_docker_networks(services) and read_docker_networks(self._document) is not False
@@ -98,7 +99,8 @@ class Takeover:
             self._keeps_networks = not why and read_docker_networks(self._document) is not False
 
     def pin_to_this_host(self) -> dict[str, Any]:
-        """Return a document whose services start where their anonymous volumes are, which the cluster cannot know."""
+        """Return a copy of the document in which services with anonymous volumes are constrained to this host, because
+        the cluster cannot know that their data is here."""
         document = deepcopy(self._document)
         if self.engine.host.is_alone:
             return document
@@ -107,7 +109,8 @@ class Takeover:
         return document
 
     def compare(self) -> None:
-        """Print how the containers differ from the files. Raises Failed if they fail, or something would be lost."""
+        """Print how the containers differ from the files. Raises Failed if the containers are already failing, or if
+        something would be lost."""
         # An offer was compared before its takeover was interrupted.
         compared = [container for container in self.containers if not container.is_offer]
         if lines := compare_with_compose(self.engine, self._sources, self._name, self._document, compared):
@@ -136,8 +139,8 @@ class Takeover:
         self._pull_missing_images()
 
     def _wait_for_volumes(self) -> None:
-        """Wait until the cluster knows that this host has Compose's volumes. It takes some seconds to notice a new one,
-        and would meanwhile start the service without its data on another host. Raises Failed."""
+        """Wait until the cluster knows that this host has Compose's volumes. The cluster takes a few seconds to notice
+        a new volume, and would meanwhile start the service without its data on another host. Raises Failed."""
         host = self.engine.host
         names = [name for container in self.containers for name in container.named_volumes]
         volumes = names_in_cluster(names, host.cluster)
@@ -175,8 +178,9 @@ class Takeover:
 
     @contextmanager
     def replace_compose(self, timeout_s: float) -> Iterator[None]:
-        """Stop Compose for the deployment in this block. Any failure, also Ctrl-C, starts its containers again, unless
-        an import or a migration outlasts `timeout_s`."""
+        """Stop Compose's containers for the deployment in this block, and remove them if it succeeds. After any
+        failure, including Ctrl-C, they are started again, unless an import or a migration is still running after
+        `timeout_s`."""
         deadline_s = time.monotonic() + timeout_s
         project = ComposeProject(self.engine, self._name, self.containers)
         with signals_raise(), _ignore_hangup():
@@ -198,7 +202,8 @@ class Takeover:
         _echo(f"took {self._name} over from Docker Compose; to go back, run `raftyard down` and `docker compose up -d`")
 
     def choose_data(self) -> None:
-        """Continue with Compose's volumes and directories. If they have backups, they would wait for a decision."""
+        """Tell the cluster to use Compose's data for the volumes and directories that have backups. Their services
+        would otherwise wait for the user to choose between that data and a backup."""
         host = self.engine.host
         volumes = [name for container in self.containers for name in container.named_volumes]
         named = names_in_cluster(volumes, host.cluster)
@@ -210,7 +215,8 @@ class Takeover:
                         self._client.ask("POST", f"volumes/{quote(name, safe='')}", {"node": host.nodes[0]})
 
     def _check_exits(self) -> None:
-        """Without a restart policy, an exit does not fail a deployment. But these services ran under Compose."""
+        """Raise Failed if a service that ran under Compose has exited here. Without a restart policy, an exit would not
+        fail the deployment by itself."""
         names = {f"{self._name}_{container.service}" for container in self._running}
         for service in self._client.ask("GET", f"stacks/{self._name}")["services"]:
             if service["name"] in names and service["given_up"]:
@@ -283,11 +289,12 @@ class Takeover:
             )
 
     def _is_from_elsewhere(self, container: ComposeContainer) -> bool:
-        """A directory that no longer exists has probably been renamed."""
+        """Check whether a container belongs to a project in another directory. If its directory no longer exists, it
+        was probably renamed, so the container counts as this project's."""
         return os.path.isdir(container.folder) and not os.path.samefile(container.folder, project_folder(self._sources))
 
     def _list_unreplaced(self, stack: StackDetail) -> list[str]:
-        """List the services of the stack, unless `docker compose up` may have replaced their containers."""
+        """List the services of the stack, except for those whose containers `docker compose up` may have replaced."""
         present = {row["Labels"]["raftyard.service"] for row in list_stack_containers(self.engine, self._name)}
         return [
             service["name"]

@@ -74,7 +74,8 @@ def down(client: Client, sources: Sources, name: str, deletes_volumes: bool, is_
 
 
 def _refuse_leftover_volumes(client: Client, stack: str) -> None:
-    """Without the stack, only their names suggest whose volumes these are, which is not enough to delete them."""
+    """Raise Failed if unused volumes seem to belong to a stack that no longer exists. Only their names suggest that,
+    which is not enough to delete them."""
     volumes = list_volumes(client)
     unused = [volume["name"] for volume in volumes if volume["copies"] and not volume["services"]]
     if names := [name for name in unused if name.startswith(f"{stack}_")]:
@@ -98,7 +99,8 @@ def _list_used_volumes(client: Client, stack: StackDetail, *, is_required: bool)
 def _remove_with_volumes(
     client: Client, engine: LocalEngine | None, stack: StackDetail, volumes: Sequence[Answer], *, is_agreed: bool
 ) -> None:
-    """As in Compose, directories and external volumes stay, and so do volumes that others use."""
+    """Remove a stack and, after asking, delete its volumes. As in Compose, directories and external volumes stay, and
+    so do volumes that other services use."""
     services = {service["name"] for service in stack["services"]}
     external = {mount["source"] for service in stack["services"] for mount in _mounts(service) if mount.get("external")}
     own = [volume["name"] for volume in volumes if services.issuperset(volume["services"])]
@@ -121,7 +123,7 @@ def _remove_with_volumes(
 
 
 def _have_containers(client: Client, volumes: Sequence[str], services: set[str]) -> bool:
-    """Check whether any host has yet to remove a container of these services that has one of these volumes."""
+    """Check whether any host still has a container of these services that uses one of these volumes."""
     listed = [volume for volume in client.all("volumes")["results"] if volume["name"] in volumes]
     return any(services.intersection(copy.get("users", ())) for volume in listed for copy in volume["copies"])
 

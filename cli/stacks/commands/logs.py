@@ -176,7 +176,8 @@ def _is_project(selection: Selection, matches: Sequence[Selected]) -> bool:
 def _point_out_misread_options(
     selection: Selection, matches: Sequence[Selected], *, follow: bool, previous: bool
 ) -> None:
-    """Before the command, -p names a project and -f a file. Here, they are flags, and their values become names."""
+    """Catch -p and -f that were meant as in Compose. Before the command, -p names a project and -f a file. After
+    `logs`, they are flags, so their intended values would be taken as names."""
     if not selection.names:
         return
     first, *others = selection.names

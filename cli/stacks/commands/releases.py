@@ -1,4 +1,4 @@
-"""`raftyard releases`: the last releases of a stack, and what has become of them."""
+"""`raftyard releases`: the last releases of a stack, and their outcomes."""
 
 from __future__ import annotations
 
