@@ -19,7 +19,7 @@ from ..transport.host_table import HostTable
 
 TICK_S = 1.0
 BEGINS_AFTER_S = 3.0
-"""A fault that is over sooner is no condition."""
+"""How long a fault must last before it becomes a condition."""
 ENDS_AFTER_S = 5.0
 RELAPSE_ENDS_AFTER_S = 20.0
 """How long a part has to work before its condition ends: the first time, and after a relapse."""
@@ -31,7 +31,7 @@ MAX_CONDITIONS = 100
 
 
 class _Tick(Message, frozen=True, kw_only=True, gc=False):
-    """To itself, while any host has a fault."""
+    """Sent by HostConditions to itself at intervals, while any host has a fault."""
 
 
 @dataclass(kw_only=True)
@@ -55,7 +55,7 @@ class HostConditions(Actor):
         self._ended_s: dict[tuple[str, str], float] = {}
         """When recent conditions have ended."""
         self._of_others: dict[str, tuple[tuple[Condition, ...], float]] = {}
-        """By host, with the time of their arrival."""
+        """The conditions of each other host, with the time at which they arrived."""
         self._is_ticking = False
 
     def on_start(self) -> None:
@@ -114,7 +114,8 @@ class HostConditions(Actor):
         )
 
     def _share_conditions(self) -> None:
-        """Repeat them, and say once that there are none any more. Older hosts could not read the message."""
+        """Send this host's conditions to the other hosts, and an empty list once when they have all ended. Older hosts
+        are skipped, because they could not read the message."""
         own = self._own_conditions()
         if own or self._hosts.me in self._hosts.conditions:
             for host in self._hosts.hosts.all:

@@ -9,7 +9,8 @@ from ..system import Actor
 
 
 class DataLock(Actor):
-    """Starts before the actors that write there, so it stops after them. Raises Conflict."""
+    """Holds the lock of a data directory. It starts before the actors that write there, so it stops after them. Raises
+    Conflict if the directory cannot be locked."""
 
     def __init__(self, folder: DataFolder) -> None:
         self._folder = folder

@@ -21,11 +21,11 @@ CHECK_S = 10.0
 CHECK_AGAIN_S = 2.0
 """The interval while the disk has a fault."""
 MAX_WRITE_S = 8.0
-"""A disk that takes longer to store one byte is of no use to a log."""
+"""How long a check may take. A disk that needs longer to store one byte is useless for a log."""
 
 
 class _Check(Message, frozen=True, kw_only=True, gc=False):
-    """To the probe and from there to the checker: it is time for the next check."""
+    """Triggers the next check. The probe sends it to itself, and then to the checker."""
 
 
 class DiskProbe(Actor):
@@ -40,7 +40,7 @@ class DiskProbe(Actor):
         self._askers: dict[str, None] = {}
 
     def on_start(self) -> None:
-        """The first check also sets up the reserve."""
+        """Start the checker, and schedule the first check, which also sets up the disk's reserve."""
         self._checker = f"{self.context.name}/checker"
         self.context.spawn(DiskChecker, self._checker, self.context.name, self._disk)
         self.context.watch(self._checker)
@@ -99,7 +99,8 @@ class DiskChecker(Actor):
         self._disk = disk
 
     def on_receive(self, message: Any) -> None:
-        """A simulated disk does not block, so this waits for it with a timer."""
+        """Check the disk, and report the result. A frozen simulated disk does not block, so the check is postponed with
+        a timer instead."""
         if isinstance(self._disk, SimulatedDisk) and self._disk.fault == "frozen":
             self.context.after(CHECK_AGAIN_S, message)
         else:

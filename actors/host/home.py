@@ -43,11 +43,14 @@ class Home:
         here = [node for node in spec.nodes if hosts.is_here(node)]
         self.spec = spec
         self.id = id
-        """The name of the only member in this process, if the others run in other processes. Empty: all run here."""
+        """For a group whose members run in separate processes, the name of the only member in this process. Empty if
+        all members run here."""
         self.founders: tuple[str, ...] = ()
-        """The IDs of the members that founded such a group. Empty: the member in this process has no data yet."""
+        """The IDs of the members that founded the group, if its members run in separate processes. Empty while the
+        member in this process has no data."""
         self.members: tuple[str, ...] = ()
-        """The members of such a group according to its log. Empty: not known yet."""
+        """The members of the group according to its log, if they run in separate processes. Empty until they are
+        known."""
         self.mend: str | None = None
         """What to do about damaged storage, if it differs from the advice for nodes."""
         self.nodes: dict[str, NodeSpec] = {node.name: node for node in here}
@@ -154,8 +157,9 @@ class Home:
         return self._storages[node]
 
     def _initial(self, node: str) -> Restored:
-        """The first nodes start as each other's voters. A later node has acknowledged nothing, whatever an earlier
-        one with its name did. It is a new member and waits to be added."""
+        """Return the initial state of a node's storage. The first nodes start as each other's voters. A node that is
+        added later has acknowledged nothing, even if an earlier node had its name, so it is a new member and waits to
+        be added."""
         if self.id:
             return Restored.bootstrap(self.founders if self.id in self.founders else (), member=self.id)
         if node in self._first:
@@ -174,7 +178,8 @@ class Home:
         return SimulatedStorage(initial, self._disks, self.mend.format(node=node), self._host_disk)
 
     def _stored(self, node: str, initial: Restored) -> Storage:
-        """A file that was created once must exist. A node that has lost it has forgotten what it acknowledged."""
+        """Open or create a node's storage on disk. If its file was created earlier, it must still exist, because a node
+        that has lost its file has forgotten what it acknowledged."""
         assert self._folder is not None
 
         def before_start(incarnation: int) -> None:
@@ -201,7 +206,8 @@ class Home:
         return storage
 
     def note_founders(self, founders: tuple[str, ...]) -> None:
-        """The group has been founded. From now on, the member in this process is one of these, or waits to be added."""
+        """Store the founders of the group. From now on, the member in this process either is one of them, or waits to
+        be added."""
         self.founders = founders
         self._write()
 
@@ -245,7 +251,8 @@ class Home:
         return aside
 
     def _drop_storage(self, node: str) -> None:
-        """Other members ignore lower incarnations of this name, so the next one must start above them."""
+        """Forget a node's storage, but remember its incarnation. Other members ignore lower incarnations of a name, so
+        the next node with this name must start higher."""
         storage = self._storages.pop(node, None)
         if isinstance(storage, SqliteStorage):
             self._left = max(self._left, storage.incarnation)
@@ -264,7 +271,8 @@ class Home:
                 self._write()
 
     def _note_start(self, node: str, incarnation: int) -> None:
-        """home.json is never behind by more than one start. If it is, it is an older copy of itself."""
+        """Update home.json before a node starts, so that it never lags behind by more than one start. A file that lags
+        further must be an older copy."""
         if self._folder is not None and self._folder.counts.get(node, incarnation) != incarnation:
             self._write()
 
@@ -275,8 +283,8 @@ class Home:
                 self._counts[node] = storage.incarnation
 
     def close(self) -> None:
-        """The cluster stops and may be started again. Unless the disk is full, events that were reported until now are
-        not reported again."""
+        """Save the data when the cluster stops. Unless the disk is full, the events that were reported so far are then
+        not reported again after a restart."""
         with suppress(StorageBroken):
             self.save()
 
@@ -307,7 +315,8 @@ class Home:
             self._folder.note("usage", usage)
 
     def destroy(self) -> None:
-        """The cluster has been removed permanently. Raises StorageBroken if some of its files remain."""
+        """Delete the data of a cluster that has been removed permanently. Raises StorageBroken if some of its files
+        remain."""
         self._is_destroyed = True
         if self._folder is not None:
             self._folder.destroy()
@@ -338,7 +347,8 @@ class Home:
 
 
 def _moved(spec: NodeSpec, host: str, by: int) -> NodeSpec:
-    """A port that would become invalid stays unchanged."""
+    """Return the spec with a new host, and its port shifted by `by`. A port that would become invalid stays
+    unchanged."""
     port = None if spec.port is None else spec.port + by
     if port is not None and not 1 <= port <= HIGHEST_PORT:
         port = spec.port

@@ -71,16 +71,16 @@ RESTART_FAILED_S = 1.0
 START_AGAIN_S = 0.05
 """A node whose previous actors are still ending is started after this time."""
 MANY_NODES = 500
-"""From this number of nodes in one process on, the first voters have their turns before all others."""
+"""With at least this many nodes in one process, the first voters are scheduled before all other nodes."""
 START_SLICE = 50
 """The number of nodes that start in one step, which takes a few milliseconds."""
 ENGINES_RESTART = Restart(delay_s=1.0, is_essential=True)
 """An unavailable engine or proxy must not end the nodes. The actors that use it keep trying."""
 ENGINE_LOST_S = 10.0
-"""A node with its own engine counts as down after this one has been silent for this time. A busy engine may need
-seconds for an answer, and a restart takes some as well."""
+"""How long a node's own engine may be silent before the node counts as down. A busy engine may need seconds to answer,
+and so does a restart."""
 ESSENTIAL = Restart(is_essential=True)
-"""For the roots of the tree of actors. All others are restarted by a parent if they are given up."""
+"""The restart policy for the roots of the actor tree. If any other actor is given up, a parent restarts it."""
 NODE_ACTORS = (node_actor, agent_actor, disk_actor)
 
 
@@ -95,7 +95,7 @@ class ClusterSettings(msgspec.Struct, frozen=True, kw_only=True):
     capacity: int = 100
     queue_limit: int = 1000
     under: Underlay | None = None
-    """For nested clusters: the links of the parent that carry theirs."""
+    """For a nested cluster, the parent's links, which carry the messages of its own links."""
     offer: RuntimeOffer = RuntimeOffer()
     """The runtimes of its nodes, besides simulated replicas."""
     hosts: Any = None
@@ -125,7 +125,7 @@ class HostCluster:
 
 
 class _DeleteFiles(Message, frozen=True, kw_only=True):
-    """To the Host itself: try again to delete the files of a node that has left."""
+    """Sent by the Host to itself to retry deleting the files of a node that has left."""
 
     cluster: str
     node: str
@@ -198,7 +198,8 @@ class Host(Actor):
             self.context.spawn(Engine, name, *arguments, restart=ENGINES_RESTART)
 
     def _engine_actors(self) -> dict[str, tuple[Any, ...]]:
-        """The arguments of each Engine by its name. If nodes have their own, a switch has the usual name."""
+        """Return the arguments of each Engine, by its name. If nodes have their own engines, also start an EngineSwitch
+        under the container engine's usual name."""
         engines: dict[str, tuple[Any, ...]] = {
             engine_actor(kind): (kind, runtime, None, (self._hosts or HostTable()) if kind == "container" else None)
             for kind, runtime in self._engines.items()
@@ -274,7 +275,8 @@ class Host(Actor):
     # -- clusters --------------------------------------------------------------------------------------------
 
     def _host_cluster(self, hosted: _Hosted) -> None:
-        """After a restart of the Host, its children may have announced their start before it knew this cluster."""
+        """Register a cluster. After a restart of the Host, repeat the start announcements of its children, which may
+        have arrived before the Host knew this cluster."""
         self._clusters[hosted.cluster] = hosted
         self.context.watch(cluster_actor(hosted.cluster))
         if self.context.cell.crashes:
@@ -288,7 +290,8 @@ class Host(Actor):
             self.context.send(agent, message)
 
     def _front_door_ended(self, message: Terminated) -> None:
-        """All nodes of that cluster have already ended. If it has crashed, it restarts and reports what should run."""
+        """Close a cluster whose front door has stopped; its nodes have already ended. A front door that has crashed is
+        ignored, because it restarts and reports what should run."""
         if message.reason == "crashed":
             return
         for cluster, hosted in tuple(self._clusters.items()):
@@ -352,7 +355,8 @@ class Host(Actor):
             self.context.stop(actor)
 
     def _tell_engines(self, hosted: _Hosted, nodes: tuple[str, ...]) -> None:
-        """Stop the replicas of nodes that are no longer here. No other actor would."""
+        """Tell the engines which nodes run here, so that they stop the replicas of nodes that have left. No other actor
+        would stop them."""
         if hosted.hosts.me and self._proxy is not None:
             self.context.send(PORT_PUBLISHER, hosted.hosts)
         cluster = hosted.settings.offer.cluster
@@ -365,7 +369,8 @@ class Host(Actor):
                 self.context.send(engine_actor(kind), hosted.hosts)
 
     def _offer(self, hosted: _Hosted, node: str) -> RuntimeOffer:
-        """The runtimes of a node. One with its own engine has nothing to do with the processes of this machine."""
+        """Return the runtimes of a node. A node with its own engine only runs containers there, and no processes on
+        this machine."""
         offer = hosted.settings.offer
         place = place_of(hosted.cluster, node)
         if not offer.kinds or place not in self._node_engines:
@@ -436,7 +441,8 @@ class Host(Actor):
         return not all(self.context.is_alive(actor) for actor in there)
 
     def _start_actors(self, hosted: _Hosted, spec: NodeSpec) -> None:
-        """Raises StorageBroken, and NoSuchActor or SystemClosed if the front door ends in the meantime."""
+        """Spawn a node's agent, disk and Node actors. Raises StorageBroken, and NoSuchActor or SystemClosed if the
+        front door ends in the meantime."""
         context, cluster, settings = self.context, hosted.cluster, hosted.settings
         node, agent = node_actor(cluster, spec.name), agent_actor(cluster, spec.name)
         disk, parent = disk_actor(cluster, spec.name), cluster_actor(cluster)

@@ -18,14 +18,14 @@ Write = Callable[[], None]
 
 @dataclass(frozen=True, kw_only=True)
 class WriteFile:
-    """To the Host: carry out this write, as often as it takes. A frozen disk then does not block the sender. Contains
-    an object, like HostCluster."""
+    """Asks the Host to carry out a write, and to retry it until it succeeds, so that a frozen disk does not block the
+    sender. Like HostCluster, it contains an object, and so is not a `Message`."""
 
     write: Write
 
 
 class RetryWrites(Message, frozen=True, kw_only=True, gc=False):
-    """To the Host itself: the disk may take writes again."""
+    """Sent by the Host to itself when it is time to retry the failed writes."""
 
 
 class PendingWrites:
@@ -43,7 +43,7 @@ class PendingWrites:
 
     @contextmanager
     def repeating(self, write: Write) -> Iterator[None]:
-        """Run a block that ends with this write, and only repeat the write if it fails."""
+        """Wrap a block that ends with this write. If it fails, only the write is retried later, not the whole block."""
         try:
             yield
         except StorageBroken as error:

@@ -41,7 +41,8 @@ class DestroyData:
 
 
 class StopWaiting(Message, frozen=True, kw_only=True, gc=False):
-    """To the Host itself: delete the data of this removal, even if its replicas have not ended yet."""
+    """Sent by the Host to itself when it is time to delete a removed cluster's data, even if its replicas have not
+    ended yet."""
 
     ref: int
 
@@ -49,16 +50,16 @@ class StopWaiting(Message, frozen=True, kw_only=True, gc=False):
 @dataclass(kw_only=True)
 class _Removal:
     cluster: str
-    """As replicas name it."""
+    """The name by which replicas know the cluster."""
     engines: list[str]
-    """The engines that may still have replicas of it."""
+    """The engines that may still have replicas of the cluster."""
     request: DestroyData | None = None
-    """None if nothing waits for its data to be deleted."""
+    """The request that waits for the cluster's data to be deleted, if there is one."""
 
 
 class Removals:
-    """Part of the Host. `first` is the home of cluster 0. `engines` are the names of all Engines, and `tell_engines`
-    sends a message to them."""
+    """The part of the Host that carries out removals. `first` is the `Home` of cluster 0. `engines` are the names of
+    all Engines, and `tell_engines` sends a message to them."""
 
     def __init__(
         self,
@@ -80,7 +81,8 @@ class Removals:
                 self._add_removal(cluster)
 
     def includes(self, cluster: str) -> bool:
-        """Check whether a cluster is being removed. After a crash, it runs until cluster 0 has a leader."""
+        """Check whether a cluster is being removed. After a crash, such a cluster runs again until cluster 0 has a
+        leader."""
         return self._first is not None and cluster in self._first.removed_clusters
 
     def begin(self, request: DestroyData) -> None:

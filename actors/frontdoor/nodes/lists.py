@@ -39,7 +39,7 @@ class NodeLists(Part):
 
     @handles(DescribeLoads)
     def loads(self, request: DescribeLoads) -> Promise:
-        """A page of the nodes as agreed on, in a single answer of the leader."""
+        """Return a page of the nodes according to the replicated state, from a single answer of the leader."""
 
         def with_votes(listed: Page[Value]) -> dict[str, Any]:
             voters = self._voters()

@@ -14,8 +14,8 @@ ANSWER_S = 1.0
 
 
 class AskBusyNodes(Message, frozen=True, kw_only=True, gc=False):
-    """From one front door to another on the same host: the nodes on these hosts that have replicas, each with its host,
-    as the value of a `NodeAnswer`."""
+    """Sent from one front door to another on the same host, to ask which nodes on `hosts` have replicas. The value of
+    the `NodeAnswer` lists each such node with its host."""
 
     ref: int
     reply_to: str
@@ -26,7 +26,8 @@ class Neighbours(Part):
     """Asks the other clusters of the server, and answers them."""
 
     def list_busy_nodes(self, hosts: Iterable[str]) -> Promise[dict[str, list[str]]]:
-        """Promise descriptions such as `node_0 of cluster test`, by host."""
+        """Find the nodes of other clusters that have replicas on these hosts. The promise resolves to descriptions such
+        as `node_0 of cluster test`, by host."""
         me, wanted = self._door.context.name, tuple(dict.fromkeys(hosts))
 
         def ask_clusters(listed: Answers) -> Promise[Answers] | Answers:
@@ -52,8 +53,8 @@ class Neighbours(Part):
 
     @handles(AskBusyNodes)
     def answer(self, message: AskBusyNodes) -> None:
-        """Ask the nodes directly, so that no leader is needed. A nested cluster's nodes are left out, because they are
-        replicas of its parent."""
+        """Tell another cluster which of this cluster's nodes have replicas. The nodes are asked directly, so that no
+        leader is needed. A nested cluster's nodes are left out, because they are replicas of its parent."""
         context, directory = self._door.context, self._directory
         specs = directory.nodes.values() if directory.spec.parent is None else ()
         hosts = {spec.name: host for spec in specs if (host := directory.hosts.host_of(spec)) in message.hosts}

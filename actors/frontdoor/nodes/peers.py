@@ -15,16 +15,17 @@ REPEAT_S = 2.0
 
 
 class CheckPeers(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door itself, while a connection is missing."""
+    """Sent by the front door to itself at intervals, while the connection to any host is missing."""
 
 
 class Peers(Part):
-    """Part of the front door of cluster 0. While all hosts are connected, it has no timer."""
+    """Watches the connections to other hosts, in the front door of cluster 0. While all hosts are connected, it has no
+    timer."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)
         self._faults: dict[str, str] = {}
-        """By the IP address of the other host."""
+        """The current connection faults, by the IP address of the other host."""
 
     def viewed(self, view: LeaderView) -> None:
         self._check_unless_repeating()

@@ -60,7 +60,7 @@ class Channels(Part):
         self._cluster = cluster
         self._simulated = Sessions(lambda: self._door.context)
         self._waiting: dict[Promise, str] = {}
-        """Turns, and the hosts that will answer them."""
+        """The promise of each unanswered turn, and the host that will answer it."""
 
     @handles(OpenChannel)
     def open(self, request: OpenChannel) -> Promise[ChannelOpened]:
@@ -79,7 +79,8 @@ class Channels(Part):
         return self._open(task, request)
 
     def _check_owner(self, task: int, by: Author) -> Promise[None]:
-        """Fails with NotPermitted unless the replica belongs to a stack that they may deploy."""
+        """Check that the replica belongs to a stack that the author may deploy. Otherwise, the promise fails with
+        NotPermitted."""
         refused = NotPermitted(f"token {by.name} may not run commands in the replica {task}", hint=HOW_TO_PERMIT)
 
         def known(service: ServiceDetail) -> None:
@@ -164,7 +165,7 @@ class Channels(Part):
 
     @handles(UseChannel)
     def use(self, request: UseChannel) -> Promise[ChannelView]:
-        """Exchange data with what a channel leads to."""
+        """Exchange data with the command or port at the other end of a channel."""
         parts = _CHANNEL.fullmatch(request.channel)
         if parts is None:
             raise self._gone(request.channel)
@@ -210,7 +211,7 @@ class Channels(Part):
         return promise
 
     def host_lost(self, host: str) -> None:
-        """The connection to another host was closed, so that answers may have been lost."""
+        """Fail the turns that wait for a host whose connection was closed, because their answers may have been lost."""
         for promise in [promise for promise, place in self._waiting.items() if place == host]:
             del self._waiting[promise]
             promise.fail(_silent(host))

@@ -26,14 +26,15 @@ MEASURE_S = 2.0
 
 
 class ReplicaDetails(Part):
-    """Asks the actors in `engines`, where the cluster is called `cluster`."""
+    """Queries the engines about replicas. `engines` are the names of their actors, and `cluster` is the name by which
+    they know this cluster."""
 
     def __init__(self, shared: PartContext, engines: tuple[str, ...], cluster: str, published_at: str) -> None:
         super().__init__(shared)
         self._engines = engines
         self._cluster = cluster
         self.published_at = published_at
-        """The address of this host for ports without one."""
+        """The address at which this host publishes ports that specify no address."""
 
     @property
     def has_engines(self) -> bool:
@@ -132,8 +133,8 @@ class ReplicaDetails(Part):
         return self._describe(MEASURE_S, with_health=True).then(read)
 
     def _select_leftovers(self, health: EngineHealth) -> list[Leftover]:
-        """Leave out the clusters that exist, but do not run on the engine's host, for example because their files are
-        damaged. Only the leader of cluster 0 knows which these are."""
+        """Return an engine's leftovers, without those of clusters that still exist but do not run on its host, for
+        example because their files are damaged. Only the leader of cluster 0 knows which clusters exist."""
         view = self._door.view
         if view is None or "leftovers" not in health:
             return []
@@ -141,7 +142,8 @@ class ReplicaDetails(Part):
         return [leftover for leftover in health["leftovers"] if leftover["cluster"] not in existing]
 
     def _list_services_like_compose(self, projects: list[str]) -> Promise[set[str]]:
-        """List the services of those Compose projects that `up` has deployed as stacks. Without a leader, none."""
+        """List the services of those Compose projects that `up` has deployed as stacks. The result is empty if there is
+        no leader."""
         services: set[str] = set()
         if not projects:
             return kept(services)

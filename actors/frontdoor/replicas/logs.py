@@ -28,12 +28,12 @@ ANSWER_S = 5.0
 IDLE_S = 60.0
 """A reading ends if its client has not asked for this long."""
 REMIND_S = 30.0
-"""An engine whose lines are not due yet is still asked this often, because it would end an idle reading."""
+"""How often an engine is asked even though its lines are not due yet. Otherwise, it would end the reading as idle."""
 
 
 class _Source(msgspec.Struct, kw_only=True):
-    """An engine, and its lines that were not passed on yet. `host` is empty for this one. `engine` names one of several
-    that the `actor` represents."""
+    """An engine, and its lines that have not been passed on yet. `host` is empty for the local host. If `actor`
+    represents several engines, `engine` says which of them this is."""
 
     host: str
     actor: str
@@ -44,7 +44,7 @@ class _Source(msgspec.Struct, kw_only=True):
 
 
 class _Reading(msgspec.Struct, kw_only=True):
-    """What the pages have said so far."""
+    """The state of a reading, accumulated from its pages so far."""
 
     sources: list[_Source]
     used_s: float = 0.0
@@ -73,7 +73,7 @@ class _Reading(msgspec.Struct, kw_only=True):
             self.after[task] = time_ns
 
     def take_due_lines(self) -> list[dict[str, Any]]:
-        """Remove and return the lines before which no engine can have another."""
+        """Remove and return the lines that are safe to pass on, because no engine can still send an earlier line."""
         known_ns = [source.lines[-1]["time_ns"] if source.lines else -1 for source in self.unfinished]
         due_ns = min(known_ns, default=float("inf"))
         due = []
@@ -85,7 +85,8 @@ class _Reading(msgspec.Struct, kw_only=True):
 
 
 class Logs(Part):
-    """Asks the actors in `engines`, where the cluster is called `cluster`."""
+    """Reads the logs of replicas. `engines` are the names of the engines' actors, and `cluster` is the name by which
+    they know this cluster."""
 
     def __init__(self, shared: PartContext, engines: tuple[str, ...], cluster: str) -> None:
         super().__init__(shared)
@@ -209,7 +210,8 @@ class Logs(Part):
 def _cut_off_later_lines(
     lines: list[dict[str, Any]], until_ns: int, tail: int, reading: _Reading
 ) -> list[dict[str, Any]]:
-    """Apply the end of the period for hosts before 0.7.0, which have counted their last lines without it."""
+    """Drop the lines after `until_ns`. This is needed for hosts before version 0.7.0, which ignore the end of the
+    period when they select their last lines."""
     wanted = [line for line in lines if line["time_ns"] <= until_ns]
     if len(wanted) < len(lines) and tail < ALL_LINES:
         reading.omitted["a host has an older version, which counts its last lines from now; read all lines"] = None

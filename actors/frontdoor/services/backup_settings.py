@@ -23,7 +23,8 @@ Specs = Mapping[str, ServiceSpec]
 
 
 def complete_backups(stack: StackSpec, deployed: Specs, *, is_limited: bool, has_older_hosts: bool) -> StackSpec:
-    """Raises InvalidCall. `deployed` hides its credentials. `is_limited`: the author may not change backups."""
+    """Return the stack with completed backup settings. Raises InvalidCall. `deployed` are the current specs, with their
+    credentials hidden. `is_limited` means that the author may not change backups."""
     specs = dict(stack.services)
     if not any(spec.backups for spec in specs.values()):
         return stack
@@ -47,7 +48,7 @@ def complete_backups(stack: StackSpec, deployed: Specs, *, is_limited: bool, has
 
 
 def pause_databases(spec: ServiceSpec, *, has_older_hosts: bool) -> ServiceSpec:
-    """Give the default to a service that is deployed by itself."""
+    """Make the backups of a service that is deployed without a stack pause its database by default."""
     backups = [_pause_database(backup, [spec]) for backup in spec.backups]
     return replace(spec, backups=tuple(map(_for_older_hosts, backups) if has_older_hosts else backups))
 
@@ -74,7 +75,8 @@ def _keep_additions(backup: VolumeBackup, before: VolumeBackup, *, is_limited: b
 
 
 def _keep_credentials(backup: VolumeBackup, before: VolumeBackup | None) -> VolumeBackup:
-    """Hide the empty ones, so that the state fills them in. They never follow to another repository by accident."""
+    """Replace empty credentials with HIDDEN, so that the state fills in the stored values. This only happens if the
+    repository is unchanged, so credentials are never sent to another repository by accident."""
     if before is not None and backup.to == before.to.replace(HIDDEN, ""):
         backup = replace(backup, to=before.to)
     if before is None or hidden_text(backup.to).rstrip("/") != before.to.rstrip("/"):

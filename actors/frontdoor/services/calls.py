@@ -134,7 +134,8 @@ class ServiceCalls(Part):
             del self._digests[next(iter(self._digests))]
 
     def _taken(self, accepted: CallView, result: Any, promise: Promise[CallView], *, is_waited_for: bool) -> None:
-        """Answer a call that has reached the log or was rejected. Clients that wait only get a rejection."""
+        """Answer a call that has reached the log or was rejected. A client that waits for the execution is only
+        answered here if the call was rejected."""
         call_id = accepted["service_id"]
         self._held.pop(call_id, None)
         if isinstance(result, RaftyardError):

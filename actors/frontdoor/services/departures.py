@@ -1,4 +1,4 @@
-"""Finds out before a deployment which of the omitted services wait for its release to work."""
+"""Determines, before a deployment, which of the omitted services keep running until the new release works."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Departures(Part):
         self._replicas = replicas
 
     def choose_leavers(self, deployment: StackPlanRequest) -> Promise[tuple[Leaver, ...]]:
-        """Promise the `leavers` of the command for a deployment."""
+        """Return a promise of the `leavers` field for a deployment's command."""
 
         def decode(choices: list[LeaverChoice]) -> tuple[Leaver, ...]:
             return tuple([msgspec.json.decode(choice["leaver"], type=Leaver) for choice in choices])

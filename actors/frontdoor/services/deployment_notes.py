@@ -23,7 +23,8 @@ from ..base.part import Part, PartContext, kept
 from ..domains.certificates import Certificates
 
 CHECK_S = 0.5
-"""A busy engine does not delay a deployment. It reports refusals later, too."""
+"""How long to wait for the engine's check, so that a busy engine does not delay a deployment. The engine also reports
+its refusals later."""
 
 Notes = list[ProblemView]
 Services = Sequence[tuple[str, ServiceSpec]]

@@ -38,7 +38,8 @@ class PredictedSpecs(NamedTuple):
 
 
 class KeptSettings(Part):
-    """From `Rules.TIES_ARE_KEPT` on, the state keeps these settings itself (`state/tables/kept_settings.py`)."""
+    """Carries settings over from one deployment to the next under older rules. From `Rules.TIES_ARE_KEPT` on, the state
+    does that itself (`state/tables/kept_settings.py`)."""
 
     def lacks(self, needed: Rules) -> bool:
         """Check whether older rules are known to be in effect. A new cluster gets the newest ones at once."""
@@ -56,7 +57,8 @@ class KeptSettings(Part):
         return DEFAULT_WITHIN_S if requested_s is None else float(requested_s)
 
     def adapt_to_rules(self, change: Change) -> Promise[Change]:
-        """Promise the change itself or, under older rules, a copy that spells out what its services keep."""
+        """Adapt a change to the rules in effect. The promise resolves to the change itself or, under older rules, to a
+        copy that explicitly lists the settings that its services keep."""
         if isinstance(change, OfService) and change.spec.backups:
             has_older_hosts = self.lacks(Rules.BACKUPS_ARE_USABLE)
             change = replace(change, spec=pause_databases(change.spec, has_older_hosts=has_older_hosts))

@@ -1,4 +1,5 @@
-"""Rolls back while a host has rules without releases. The state then chooses itself (`state/older_rollbacks/`)."""
+"""Handles rollbacks while some host's rules are too old to record releases. The state then chooses the target itself
+(`state/older_rollbacks/`)."""
 
 from __future__ import annotations
 

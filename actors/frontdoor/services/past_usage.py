@@ -1,5 +1,5 @@
-"""What services used over the last minutes, which the leader remembers, and over the last day. Every host collects the
-latter, so it remains when another node leads or a host is lost."""
+"""The resource usage of services over the last minutes, which the leader remembers, and over the last day. Every host
+collects the daily history, so it survives a change of leader or the loss of a host."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from ..base.part import Part, PartContext, handles
 EVERY_S = 300.0
 EVERY_NS = ns_from_s(EVERY_S)
 SAMPLES = 20
-"""The number of measurements in this time."""
+"""The number of measurements in `EVERY_S`."""
 AN_HOUR = 12
 KEPT = 24 * AN_HOUR
 
 
 class PastUsage(Part):
-    """The usage by service. `home` keeps it for the next start."""
+    """Collects the usage history of each service. `home` stores it across restarts."""
 
     def __init__(self, shared: PartContext, home: Home) -> None:
         super().__init__(shared)

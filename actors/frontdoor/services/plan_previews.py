@@ -112,7 +112,8 @@ class PlanPreviews(Part):
         return checked.then(lambda _: self._ask(limited)).then(partial(_without_others, own))
 
     def _ask_for_scaling(self, scaling: PatchedService, by: Author) -> Promise[PlanView]:
-        """Let such a token see the dangers of scaling a service of its stacks."""
+        """Plan the scaling of a service for a token that is limited to certain stacks, so that it can see the dangers.
+        The service must belong to one of them."""
         denied = _only_own_stacks(by)
 
         def ask(service: ServiceDetail) -> Promise[PlanView]:

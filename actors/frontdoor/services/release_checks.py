@@ -18,21 +18,21 @@ from ..base.questions import Answers
 CHECK_S = 0.25
 ANSWER_S = 0.5
 HOLD_MS, RENEW_MS = 3_000, 2_000
-"""A hold ends by itself, so that no update depends on this part. It is renewed when less than the second time is
-left."""
+"""How long a hold lasts, and how little of it must be left before it is renewed. A hold expires by itself, so that no
+update depends on this part."""
 
 
 class Samples(NamedTuple):
-    """What visitors got, by the number of a service and its template."""
+    """Samples of the responses that visitors received, by service number and template."""
 
     of_version: dict[tuple[int, int], list[Sample]]
     is_complete: bool
-    """Whether all hosts have sent theirs."""
+    """Whether all hosts have sent their samples."""
 
 
 class ReleaseChecks(Part):
-    """Compares the versions on the host of the leader, and only during updates. `cluster` is the name that the
-    proxies know."""
+    """Compares the responses of the old and the new version of a service. It only runs on the leader's host, and only
+    during updates. `cluster` is the name by which the proxies know this cluster."""
 
     def __init__(self, shared: PartContext, cluster: str) -> None:
         super().__init__(shared)
@@ -87,7 +87,7 @@ class ReleaseChecks(Part):
         return self.collect_samples(versions).then(compare)
 
     def collect_samples(self, versions: Sequence[tuple[int, int]]) -> Promise[Samples]:
-        """Ask the proxies of all hosts what the visitors of these versions got."""
+        """Ask the proxies of all hosts which responses these versions gave to visitors."""
         publishers = {host: f"{PORT_PUBLISHER}@{host}" for host in self._directory.hosts.connected}
 
         def message(ref: int, host: str) -> AskAnswerCounts:

@@ -83,7 +83,7 @@ class Releases(Part):
 
     @handles(RollBackStack)
     def roll_back_stack(self, request: RollBackStack) -> Promise[StackDetail]:
-        """Roll a stack back. Its token may return to anything that it could deploy."""
+        """Roll a stack back. A token for that stack may return to any release that it could deploy."""
         if self._has_older_rules() and request.to_release is None and request.undo is None:
             return self._older.roll_back_stack(request)
         self._sender.check_sender(commands.RestoreRelease(stack=request.stack), request.by)
@@ -134,7 +134,8 @@ class Releases(Part):
         return self._questions.ask_any_leader(ROLLBACK(encode_request(wanted)), patience_s).then(check)
 
     def _check_images(self, choice: RollbackChoice, stack: str) -> Promise[RollbackChoice]:
-        """Fail if an image is certainly gone. Its service would keep running, but the others would go back."""
+        """Fail if an image that the rollback needs is known to be gone from all hosts. Otherwise, its service would
+        keep running unchanged while the others were rolled back."""
         hosts, me = choice["engine_hosts"], self._directory.hosts.me
         engine, reply_to = engine_actor("container"), self._door.context.name
         engines = {
@@ -173,7 +174,8 @@ class Releases(Part):
         return completed.then(lambda sent: self._sender.change(sent, request.by, about=about))
 
     def _add_leavers(self, command: commands.RestoreRelease) -> Promise[commands.RestoreRelease]:
-        """Let the services that a rollback removes wait for it, as in any other release."""
+        """Add `leavers` to a rollback, so that the services it removes keep running until it works, as in any other
+        release."""
         if not command.is_whole_stack:
             return kept(command)
         specs = tuple([(definition.name, definition.spec) for definition in command.services])

@@ -23,7 +23,7 @@ class Removals(Part):
         return self._remove(request, self._questions.ask_any_leader(DANGERS(request.stack), ELECTION_S))
 
     def _remove(self, request: RemoveService | RemoveStack, asked: Promise[Dangers]) -> Promise[Done]:
-        """Send the command once the question for its dangers has been answered, or has failed."""
+        """Send the removal command once the query for its dangers has been answered, or has failed."""
         listed: Promise[Dangers] = self._door.context.promise()
         asked.on_settled(lambda _: listed.keep(asked.value or []))
 

@@ -44,7 +44,7 @@ class Rollouts(Part):
         super().__init__(shared)
         self._replicas, self._health, self._domains, self._checks = replicas, health, domains, checks
         self._followed: dict[tuple[str, ...], Rollout] = {}
-        """The most recently used comes last."""
+        """The rollouts that are being followed, with the most recently used last."""
 
     @handles(DescribeRollout)
     def describe(self, request: DescribeRollout) -> Promise[RolloutView]:
@@ -97,7 +97,8 @@ class Rollouts(Part):
         return found.then(partial(self._examine_requests, facts))
 
     def _examine_requests(self, services: Facts, problems: Problems) -> Promise[Problems] | Problems:
-        """Add what visitors got to the facts of the services that fail or were updated, and pass the problems on."""
+        """Add what the visitors' responses show to the facts of services that are failing or were updated. Return
+        `problems` unchanged."""
         failing = [problem["service"] for problem in problems if problem["kind"] == "requests-fail"]
         visited = {name: facts for name, facts in services.items() if facts is not None and "compared" in facts}
         examined = [facts for name, facts in visited.items() if name in failing or _is_updated(facts)]

@@ -56,7 +56,7 @@ MAX_PATCH_TRIES = 8
 
 
 class ServiceAfterChange(ServiceDetail):
-    """REST turns `is_new` into the status 201."""
+    """A service in the answer to a change. REST turns `is_new` into the status 201."""
 
     is_new: bool
 
@@ -122,14 +122,15 @@ class Services(Part):
         return changed.then(lambda service: self._add_notes(service, is_new=service["version"] == 1))
 
     def _put(self, command: commands.PutService, by: Author, *, may_lose: bool) -> Promise[ServiceDetail]:
-        """Send a change. Its dangers take another question, which is skipped if neither side has anything at stake."""
+        """Send a change. Listing its dangers takes an extra query, which is skipped if neither the old nor the new spec
+        has anything at stake."""
         self._domains.check_claims([(command.name, command.spec)])
         is_at_stake = may_lose or written_mounts(command.spec) or command.spec.ports
         send = self._send_with_dangers if is_at_stake else self._send
         return self._settings.adapt_to_rules(command).then(lambda adapted: send(adapted, by))
 
     def _send_with_dangers(self, command: commands.PutService, by: Author) -> Promise[ServiceDetail]:
-        """Ask the leader what the change of a service endangers. Send it even without an answer."""
+        """Ask the leader for the dangers of a change, and then send the change, even if there was no answer."""
         self._sender.check_host(command)
         change = ServicePlanRequest(name=command.name, spec=command.spec, keeps_replicas=command.keeps_replicas)
         listed: Promise[Dangers] = self._door.context.promise()

@@ -1,4 +1,5 @@
-"""Reads a Compose file for a deployment or its plan, in view of its stack so far, the web ports, and its neighbours."""
+"""Reads a Compose file for a deployment or its plan, taking into account the stack's current state, the owner of the
+web ports, and other projects on its networks."""
 
 from __future__ import annotations
 
@@ -35,7 +36,8 @@ Read = Callable[..., StackSpec]
 
 
 class ReadStack(NamedTuple):
-    """A file as it applies here, and as it reads `by_itself`. `owner` is another proxy that has the web ports."""
+    """The result of reading a Compose file. `stack` is adapted to this cluster, and `by_itself` is the file without any
+    adaptation. `owner` is another proxy that has the web ports, if there is one."""
 
     stack: StackSpec
     by_itself: StackSpec
@@ -43,7 +45,7 @@ class ReadStack(NamedTuple):
 
 
 class StackReading(Part):
-    """`offer` describes this host."""
+    """Reads Compose files and adapts them to this cluster. `offer` describes this host."""
 
     def __init__(
         self, shared: PartContext, offer: RuntimeOffer, settings: KeptSettings, replicas: ReplicaDetails
@@ -54,7 +56,8 @@ class StackReading(Part):
         self.published_at = offer.published_at
 
     def read(self, name: str, read: Read, by: Author, *, patience_s: float = CHANGE_S) -> Promise[ReadStack]:
-        """Raises InvalidCall. Fails with Conflict if the deployment would cut other projects off."""
+        """Read a Compose file, and adapt it to the stack and this host. Raises InvalidCall. The promise fails with
+        Conflict if the deployment would cut other projects off from a network."""
         by_itself = read()
 
         def settle_labels(stack: StackSpec, destination: Destination | None = None) -> Promise[ReadStack]:
@@ -85,7 +88,8 @@ class StackReading(Part):
         return self._settings.recall_stack(name, patience_s).then(read_with_marks)
 
     def find_missing_settings(self, name: str, stack: StackSpec, stored: Mapping[str, ServiceSpec]) -> dict[str, Any]:
-        """Simulated replicas have no ports to reproduce."""
+        """Find the stored settings that the file lacks. The result is empty for simulated replicas, which have no ports
+        to reproduce."""
         return find_missing_settings(name, stack, stored, self.published_at) if self._offer.kinds else {}
 
     def _check_neighbours(self, name: str, stack: StackSpec, known: KnownStack, by: Author) -> Promise[None]:

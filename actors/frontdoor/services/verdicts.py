@@ -1,4 +1,4 @@
-"""Repeats the question of a request that waits, until the verdict on its change is final."""
+"""Serves requests that wait for a verdict, by repeating their question until the verdict on the change is final."""
 
 from __future__ import annotations
 
@@ -17,11 +17,13 @@ from .rollouts import Rollouts
 
 MAX_WAITING = 1_000
 MAX_QUESTIONS_PER_S = 100
-"""Many requests that wait ask less often, so that they do not slow the leader down."""
+"""The limit for all waiting requests together. When many are waiting, each asks less often, so that they do not slow
+the leader down."""
 
 
 class AwaitedVerdicts(Part):
-    """The requests that wait. Each question goes to whoever leads then, so a request outlasts elections."""
+    """The requests that wait for a verdict. Each question goes to the current leader, so a request survives
+    elections."""
 
     def __init__(self, shared: PartContext, rollouts: Rollouts, drains: Drains) -> None:
         super().__init__(shared)

@@ -7,8 +7,8 @@ from ..base.part import Part, PartContext, handles
 
 
 class WaitingServices(Part):
-    """Remembers what was reported, because a new leader reports again which services wait, but not which have
-    stopped."""
+    """Remembers which services were reported as waiting. A new leader reports again which services wait, but not which
+    have stopped waiting."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)
@@ -17,7 +17,8 @@ class WaitingServices(Part):
 
     @handles(ServicesWait)
     def changed(self, message: ServicesWait) -> None:
-        """From a leader. Messages of earlier leaders are outdated."""
+        """Emit events for the services that a leader reports as having begun or stopped waiting. Messages from earlier
+        leaders are ignored."""
         if message.term < self._term:
             return
         self._term = message.term

@@ -17,17 +17,18 @@ BACKOFF = Backoff(first_s=(10.0,), longest_s=3_600.0)
 
 
 class Deliveries:
-    """Receivers are known by their URLs, so that a corrected one is used at once."""
+    """Sends messages, and backs off after failures. Receivers are identified by their URLs, so that a corrected URL is
+    tried at once."""
 
     def __init__(self, shared: PartContext) -> None:
         self._door, self._questions = shared.door, shared.questions
         self._sending: dict[str, None] = {}
         self._failed: dict[str, tuple[float, Backoff]] = {}
-        """Since when no message has arrived, and when the next one is due."""
+        """For each failing URL, when its failures began, and when the next attempt is due."""
 
     def attempt(self, receiver: Receiver, notification: Notification | None, done: Callable[[str], object]) -> None:
-        """Send, unless another message is on its way there, or it is too early after a failure. Heartbeats are never
-        too early. `done` receives the reason if it did not arrive."""
+        """Send a notification, unless another message is on its way to the receiver, or the pause after a failure is
+        not over. Heartbeats ignore that pause. `done` receives the reason if the delivery fails."""
         context, url = self._door.context, receiver.url
         since_s, backoff = self._failed.get(url, (context.now(), BACKOFF))
         is_early = url in self._failed and not receiver.is_heartbeat and not backoff.is_due(context.now_ns())
@@ -55,8 +56,8 @@ class Deliveries:
         self._failed.pop(receiver.url, None)
 
     def send(self, receiver: Receiver, notification: Notification | None) -> Promise[str]:
-        """Kept with the reason if it did not arrive. Without a notification, the URL is only checked, unless it is that
-        of a heartbeat."""
+        """Send a notification. The promise resolves to the reason if it did not arrive, and otherwise to an empty
+        string. Without a notification, the URL is only checked, unless the receiver is a heartbeat."""
         me = self._door.context.name
 
         def message(ref: int, _: str) -> Deliver:

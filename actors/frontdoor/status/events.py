@@ -23,7 +23,7 @@ ACKNOWLEDGE_EVERY = 8
 
 
 class Events(Part):
-    """`home` remembers how far the events of the log have been added."""
+    """Adds the events from leaders to the event log. `home` remembers up to which log entry they have been added."""
 
     def __init__(self, shared: PartContext, home: Home, *listeners: Callable[[StateEvent], None]) -> None:
         super().__init__(shared)

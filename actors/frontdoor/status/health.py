@@ -39,8 +39,8 @@ Findings = tuple[list[ProblemView], Activity | None, int]
 
 
 class Health(Part):
-    """The health of one cluster. It keeps nothing: whoever is asked, the answer is the same, except for `plain_http`,
-    which is about the server that was asked."""
+    """The health of one cluster. This part keeps no state, so every host gives the same answer, except for
+    `plain_http`, which concerns the server that was asked."""
 
     def __init__(
         self,
@@ -116,7 +116,7 @@ class Health(Part):
 
     @handles(AskHealth)
     def answer(self, message: AskHealth) -> None:
-        """Another cluster asks."""
+        """Report this cluster's health to another cluster."""
 
         def gathered(findings: Promise[Findings]) -> None:
             answer = NodeAnswer(ref=message.ref, node=self._door.id, value=self._view(findings.result(), []))
@@ -126,7 +126,8 @@ class Health(Part):
 
     @handles(AskSecrets)
     def answer_secrets(self, message: AskSecrets) -> None:
-        """Cluster 0 is going to notify people of problems. Without a leader, there is no answer."""
+        """Tell cluster 0 the secrets of some services, so that it can remove them from notifications. Without a leader,
+        there is no answer."""
 
         def answered(secrets: Promise) -> None:
             if secrets.error is None:
@@ -230,7 +231,8 @@ class Health(Part):
         return health_of(all_problems, activity, summary, count=count + len(others))
 
     def _summarize(self, activity: Activity, problems: list[ProblemView]) -> str:
-        """Real replicas are run for their sites and data, and simulated ones to watch Raft."""
+        """Summarize the cluster in a sentence. With real replicas, it is about sites and data. With simulated ones, it
+        is about Raft, which is what people run them to watch."""
         if self._replicas.has_engines or not activity.get("is_simulated", True):
             is_pending = any(problem["kind"] == "certificate-pending" for problem in problems)
             return sites_and_data(activity, with_domains=self._domains.are_served and not is_pending)

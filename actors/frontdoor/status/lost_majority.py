@@ -1,5 +1,5 @@
-"""Says that cluster 0 has no leader, and that it has one again. The log cannot record this, so each host that votes
-decides for itself, and remembers it until its server stops."""
+"""Notifies receivers when cluster 0 loses its leader, and when it has one again. The log cannot record this, so each
+voting host decides for itself, and remembers it until its server stops."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ class LostMajority:
         self._shared.questions.ask(here, lambda ref, _: AskReceivers(ref=ref, reply_to=me)).then(answered)
 
     def tell(self, problems: LastingProblems, *, has_leader: bool) -> None:
-        """Send what is due. A receiver that could not be reached in time hears neither of the problem nor of its end:
-        this host was probably cut off, and the others have said so."""
+        """Send the notifications that are due. A receiver that could not be reached in time hears neither of the
+        problem nor of its end, because this host was probably cut off, and the other hosts have reported that."""
         now_s = self._shared.door.context.now()
         if not self._told and NO_LEADER in (lasting := problems.news((), now_s)):
             causes = [subject for subject, problem in lasting.items() if problem["kind"] in _CAUSES]

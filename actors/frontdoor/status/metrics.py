@@ -1,4 +1,5 @@
-"""What this host knows of its cluster, for monitoring. No other host and no engine does anything for it."""
+"""Collects the metrics that this host has about its cluster. This causes no work for other hosts or for container
+engines."""
 
 from __future__ import annotations
 
@@ -24,7 +25,7 @@ class Metrics(Part):
         that have ended with their engine or machine do not count."""
 
     def happened(self, event: StateEvent) -> None:
-        """An event for the event log."""
+        """Update the counts of ended replicas from an event."""
         if event.kind == "tasks-ended":
             states = event.data["states"]
             succeeded, interrupted = states.get("COMPLETE", 0), states.get("SHUTDOWN", 0)
@@ -36,7 +37,7 @@ class Metrics(Part):
 
     @handles(DescribeMetrics)
     def describe(self, _: DescribeMetrics) -> Promise[ClusterMetrics]:
-        """Everything that answers in time."""
+        """Collect the metrics from all local actors that answer in time."""
         nodes, me = self._nodes(), self._door.context.name
         leader = self._claims.leader if self._claims.leader in nodes else None
         others = [name for name in (*self._engines, PORT_PUBLISHER) if self._door.context.is_alive(name)]

@@ -1,8 +1,9 @@
-"""Notifies people of problems that last, and when they are over. Sends heartbeats while all is well.
+"""Notifies people of lasting problems, and again when they are over. Sends heartbeats while all is well.
 
-Each host that votes follows the problems, so a new leader knows for how long they have lasted. The leader's host
-decides what to tell. The log says which problems were told, and who has not got which notification yet. So the next
-leader repeats none, and forgets none. If a host fails after sending one, another sends it again with the same ID.
+Each voting host tracks the problems, so a new leader knows how long they have lasted. The leader's host decides what to
+report. The log records which problems were reported, and which receivers are still missing which notification, so the
+next leader neither repeats nor forgets any. If a host fails after sending a notification, another host sends it again
+with the same ID.
 """
 
 from __future__ import annotations
@@ -37,19 +38,22 @@ SECRETS_S = 5.0
 """How long clusters may take to name the secrets of their services."""
 HEARTBEAT_S = 30.0
 HELP_S = 30.0
-"""How long a notification waits until the next host tries to send it, too. The leader's may not reach the receiver."""
+"""How long a notification waits until the next host tries to send it, too. The leader's host may be unable to reach the
+receiver."""
 REPORTED_AFTER_S = 300.0
-"""When the status says that a receiver cannot be reached."""
+"""How long deliveries must fail before the status says that a receiver cannot be reached."""
 OLDEST_MS = 24 * 3_600_000
-"""After this time, a notification that does not arrive is dropped, because it may be the reason."""
+"""The age at which an undeliverable notification is dropped, because the notification itself may be what makes the
+deliveries fail."""
 
 
 class _Look(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door itself, every LOOK_S."""
+    """Sent by the front door to itself every LOOK_S, to check for problems."""
 
 
 class Notifications(Part):
-    """Decides what to tell whom. Keeps only what another leader can find out again."""
+    """Decides which notifications to send to which receivers. It only keeps state that another leader can
+    reconstruct."""
 
     def __init__(self, shared: PartContext, health: Health) -> None:
         super().__init__(shared)
@@ -96,7 +100,7 @@ class Notifications(Part):
         self._ask().on_settled(answered)
 
     def _ask(self) -> Promise[Notifying]:
-        """Everything about notifications."""
+        """Ask the leader for the receivers, the reported problems and the waiting notifications."""
         return self._questions.ask_leader(NOTIFYING()).then(_read)
 
     def _leads(self) -> bool:
@@ -157,7 +161,8 @@ class Notifications(Part):
     # -- sending
 
     def _send(self, known: Notifying) -> None:
-        """The oldest notification to each receiver that has not got it. Other hosts wait for their turn."""
+        """Send each receiver the oldest notification that it has not received. Hosts other than the leader's wait for
+        their turn."""
         now_s = self._door.context.now()
         self._waiting_s = {waits.id: self._waiting_s.get(waits.id, now_s) for waits in known.waiting}
         for receiver in known.readers:
@@ -185,7 +190,7 @@ class Notifications(Part):
             self._change(commands.ReportDelivery(receiver=receiver.name, problem=problem))
 
     def _beat(self, known: Notifying, clusters: dict[str, HealthView]) -> None:
-        """The heartbeats that are due. One that fails is repeated with the next look."""
+        """Send the heartbeats that are due. A failed heartbeat is repeated at the next check."""
         now_s, monitors = self._door.context.now(), [receiver for receiver in known.receivers if receiver.is_heartbeat]
         if not self._leads() or not is_well(clusters, known):
             return
@@ -211,7 +216,7 @@ class Notifications(Part):
 
     @handles(AddReceiver)
     def add(self, request: AddReceiver) -> Promise[ReceiverView]:
-        """The URL is checked first, but nothing is sent."""
+        """Add a receiver. Its URL is checked first, but no message is sent."""
         self._check_notifier()
         name, url = read_receiver(request.name, request.url, is_heartbeat=request.is_heartbeat)
         receiver = Receiver(name=name, url=url, is_heartbeat=request.is_heartbeat)

@@ -190,7 +190,7 @@ class Overview(Part):
         return {"networks": list(share.networks)} if share is not None and share.networks else {}
 
     def _with_facts(self, node: str, said: Answer) -> Promise:
-        """The node's answer, and what the leader knows about the node, if there is one."""
+        """Add what the leader knows about a node to the node's own answer, if there is a leader."""
         promise = self._door.context.promise()
         facts = self._questions.ask_leader(NODE(node))
         facts.on_settled(lambda _: promise.keep(said | (facts.value or {})))

@@ -12,11 +12,11 @@ BELIEVED_S = 10.0
 
 
 class _Repeat(Message, frozen=True, kw_only=True, gc=False):
-    """To the front door itself: tell the other hosts again."""
+    """Sent by the front door to itself when it is time to report the failures to the other hosts again."""
 
 
 class StorageFailures(Part):
-    """Failures expire, so no message has to say that one is over."""
+    """Tracks which nodes have failing storage. Reports expire, so no message is needed when a failure is over."""
 
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)
@@ -36,7 +36,8 @@ class StorageFailures(Part):
         ]
 
     def _fails(self, node: str) -> bool:
-        """A node whose data is damaged fails once, and is not started again."""
+        """Check whether a node's storage is currently failing. A node with damaged data reports only once, because it
+        is not restarted, so its failure does not expire."""
         context = self._door.context
         is_stopped = node in self.last and not context.is_alive(node_actor(self._door.id, node))
         return context.now() - self._failing[node][1] < BELIEVED_S or (is_stopped and self.last[node].is_damaged)
@@ -63,7 +64,7 @@ class StorageFailures(Part):
 
     @handles(_Repeat)
     def repeat(self, _: _Repeat) -> None:
-        """For as long as a node here fails."""
+        """Report the failures of local nodes to the other hosts, and repeat that for as long as any of them fails."""
         context, others = self._door.context, self._directory.hosts.others
         here = [failure for failure in self.current() if self._directory.is_here(failure.node)]
         for host in others:
@@ -75,7 +76,7 @@ class StorageFailures(Part):
 
     @handles(StorageFailing)
     def told(self, message: StorageFailing) -> None:
-        """Another host reports a node of its own."""
+        """Record a storage failure that another host reports for one of its nodes."""
         if message.node in self._directory.nodes:
             self._failing[message.node] = message.reason, self._door.context.now()
 

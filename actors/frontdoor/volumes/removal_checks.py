@@ -16,14 +16,15 @@ OTHERS_S = ANSWER_S + 1.0
 
 
 class RemovalChecks(Part):
-    """Asks the leader, which knows all copies. Everything fails with Conflict if data would be lost."""
+    """Checks whether a removal would lose data, by asking the leader, which knows all copies. The checks fail with
+    Conflict if it would."""
 
     def check(self, nodes: Collection[str]) -> Promise[None]:
         """Whether these nodes may leave."""
         return self._lost_with(nodes).then(lambda lost: _refuse(lost, " and ".join(nodes)))
 
     def check_host(self, nodes: Mapping[str, Collection[str]]) -> Promise[None]:
-        """Whether a host may leave with these nodes, by cluster."""
+        """Check whether a host may leave. `nodes` are its nodes, by cluster."""
         me = self._door.context.name
         own, others = nodes.get(self._door.id, ()), [cluster for cluster in nodes if cluster != self._door.id]
 
@@ -49,7 +50,7 @@ class RemovalChecks(Part):
 
     @handles(AskLosses)
     def answer(self, message: AskLosses) -> None:
-        """Cluster 0 asks, because a host is to be removed."""
+        """Tell cluster 0, which is about to remove a host, which volumes would be lost with these nodes."""
 
         def listed(settled: Promise) -> None:
             error = None if settled.error is None else str(settled.error)

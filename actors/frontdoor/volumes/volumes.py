@@ -32,7 +32,8 @@ from ..replicas.details import ReplicaDetails
 
 
 class Volumes(Part):
-    """What the log knows about volumes comes from the leader, and their sizes from the engines of all hosts."""
+    """Handles requests about volumes. The replicated facts come from the leader, and the sizes from the engines of all
+    hosts."""
 
     def __init__(self, shared: PartContext, replicas: ReplicaDetails) -> None:
         super().__init__(shared)
@@ -88,7 +89,8 @@ class Volumes(Part):
 
     @handles(RemoveVolume)
     def remove(self, request: RemoveVolume) -> Promise[Done]:
-        """First the log forgets the copy, so that no replica starts with it. Then its engine removes it."""
+        """Remove a copy of a volume. It is first removed from the log, so that no replica starts with it, and then from
+        its engine."""
         node = resolve(self._directory, request.node)
         command = commands.ForgetVolume(name=request.volume, node=node, accepts_loss=request.accept_loss)
         return self._sender.change(command, request.by).then(lambda _: self._removed(node, request.volume))

@@ -36,9 +36,9 @@ _WRONG_CLOCK = "the new certificate is already due for renewal; correct the cloc
 
 
 class Certbot:
-    """The `Issuer` for domains that others can reach. All others get certificates from the cluster's own authority.
+    """The `Issuer` for publicly reachable domains. All other domains get certificates from the cluster's own authority.
 
-    authority: the URL of its ACME directory. root: a file with the certificate of a private authority.
+    `authority` is the URL of the ACME directory. `root` is a file with the certificate of a private authority.
     """
 
     def __init__(self, data: Path, authority: str, root: Path | None = None) -> None:
@@ -98,7 +98,8 @@ class Certbot:
         self._attempts.requested.update(domains)
 
     def _is_retrying(self, domain: str, now_s: float) -> bool:
-        """Check whether a deployment has caused an attempt, so that the last failure is not its verdict."""
+        """Check whether a deployment has triggered a new attempt. The previous failure must then not count as that
+        deployment's verdict."""
         if self._running is not None and self._running.domain == domain and self._is_requested:
             return True
         return domain in self._attempts.requested and self._attempts.allows(domain, now_s)

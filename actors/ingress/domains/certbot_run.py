@@ -49,8 +49,9 @@ else:
 
     ArgumentParser.__init__ = __init__
 """
-"""Certbot reads /etc/letsencrypt/cli.ini even with `--config`, has no option against that, and cannot be told to undo
-a line such as `staging = True`. Its Python runs this first, as `sitecustomize`."""
+"""Code that keeps certbot from reading its default configuration files. Its Python runs this first, as `sitecustomize`.
+Otherwise, certbot reads /etc/letsencrypt/cli.ini even with `--config`. It has no option to prevent that, or to undo a
+line such as `staging = True`."""
 _PYTHON = re.compile(rb"#! *(/\S*/python[\d.]*) +-\w*[EI]")
 """The first line of a script whose Python ignores PYTHONPATH, as pipx writes it."""
 _RETRY_AFTER = re.compile(r"retry after (\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)")
@@ -79,8 +80,8 @@ _READ_LOG = "read .domains/certbot/logs in the data directory"
 
 
 class NotObtained(Exception):
-    """Why there is no certificate, and what to do after a semicolon. The authority may have named a time before which
-    it will refuse again."""
+    """No certificate could be obtained. The message has the reason, a semicolon, and advice. `refused_until_s` is the
+    time until which the authority will refuse again, if it named one."""
 
     def __init__(self, reason: str, refused_until_s: float = 0.0) -> None:
         super().__init__(reason)

@@ -74,8 +74,8 @@ started while this program was stopping ignores SIGTERM."""
 
 
 class HAProxy:
-    """The `WebServer` of this machine. data: where its folder is. owner: the process that it ends with, or None if it
-    outlives this program."""
+    """The `WebServer` of this machine. `data` is the directory that contains its folder. `owner` is the process with
+    which HAProxy ends, or None if it outlives this program."""
 
     def __init__(self, data: Path, addresses: WebAddresses | None = None, owner: int | None = None) -> None:
         self._folder = data.resolve() / FOLDER
@@ -165,9 +165,9 @@ class HAProxy:
     # -- changes while it runs
 
     def _close_strict(self, routes: tuple[Route, ...]) -> None:
-        """Close the strict routes in the running process, which has no backend for a new guard and therefore serves
-        nobody there. This is needed because a replaced process still answers its open connections, and also new ones if
-        its successor fails to start."""
+        """Block the strict routes in the running process, by pointing them to their new backends. That process has no
+        backend for a new guard, and therefore serves nobody there. This is needed because a replaced process still
+        answers its open connections, and also new ones if its successor fails to start."""
         if any(route.is_strict for route in routes) and self.pid():
             before = {(route.domain, route.path): route for route in self.served()}
             closed = [route if route.is_strict else before.get((route.domain, route.path), route) for route in routes]
@@ -244,7 +244,7 @@ class HAProxy:
     # -- the process
 
     def _renew(self, config: str) -> str:
-        """Hand over to an updated program. Returns why the running process has to stay, if it does."""
+        """Replace the running process after HAProxy has been updated. Return why that failed, or an empty string."""
         try:
             self._daemon.log.unlink(missing_ok=True)
             self._start(config)
@@ -314,7 +314,7 @@ class HAProxy:
             (self._folder / _NEXT).unlink(missing_ok=True)
 
     def _spawn(self, command: list[str]) -> subprocess.Popen[bytes]:
-        """Start a process whose standard output leads to the request log. Raises OSError."""
+        """Start a process whose standard output goes to the request log. Raises OSError."""
         if self._log_writer is None:
             return spawn(command, self._daemon)
         with self._log_writer.open_pipe() as pipe:

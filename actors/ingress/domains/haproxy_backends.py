@@ -115,9 +115,9 @@ def _redirect(settings: Domain) -> Iterator[str]:
 
 
 def _strictness(route: Route, *, has_paths: bool) -> Iterator[str]:
-    """Refuse requests that a replica might mistake for requests to another route. Programs differ in what they decode,
-    skip or ignore, so the path is normalized as the most lenient program would do it, and must then still match this
-    route."""
+    """Yield the rules that refuse requests which a replica might mistake for requests to another route. Programs differ
+    in what they decode, skip or ignore, so the path is normalized as the most lenient program would do it, and must
+    then still match this route."""
     yield "  acl is_odd req.fhdr(host) -m reg -i '[^a-z0-9_.:-]|:.*[^0-9]'"
     refuse = f"  {answer(400, 'This spelling of the address is not accepted.')}"
     if has_paths:

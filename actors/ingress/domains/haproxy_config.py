@@ -17,8 +17,9 @@ from .web_server import Route
 
 CERTIFICATES = "certificates"
 PROOF, PROOF_ELSEWHERE = "_acme", "_issuer"
-"""Used in place of a domain, for the routes of ACME proofs: to this host, and to the host that obtains certificates.
-With two names, hosts that disagree about who obtains certificates cannot forward in circles."""
+"""Placeholders for the domain in the routes of ACME proofs. The first routes to this host, and the second to the host
+that obtains certificates. Because there are two names, hosts that disagree about who obtains certificates cannot
+forward in circles."""
 MOST_PROXIES = 4
 """How many trusted proxies in a row a request can pass."""
 MAX_OLD_HOURS = 24

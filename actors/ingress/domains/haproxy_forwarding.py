@@ -25,8 +25,9 @@ FRESH = "-fresh"
 IS_SAFE = "{ method GET HEAD }"
 RELAY_FOLDER, RELAY_DESCRIPTOR = "relay", 9
 _RELAY = f"unix@/proc/self/fd/{RELAY_DESCRIPTOR}/socket"
-"""Without its privileges, HAProxy can only reach this folder through a descriptor that it inherits. An abstract socket
-would stay closed after a failed attempt to replace the process, and keep its ports closed, too."""
+"""The address of the relay's socket. After dropping its privileges, HAProxy can only reach the folder through an
+inherited descriptor. An abstract socket would stay closed after a failed attempt to replace the process, and keep its
+ports closed, too."""
 _NO_REUSE = " pool-max-conn 0"
 _TARGET = "x-raftyard-target"
 """The header that tells the relay the backend, the address and the port."""
@@ -46,7 +47,7 @@ class Way(NamedTuple):
 
 
 def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
-    """Yield the last lines of a backend that leads straight to the proxy."""
+    """Yield the last lines of a backend that forwards directly to the proxy."""
     yield f"  http-response set-var(txn.replica) res.fhdr({REPLICA_HEADER},1)"
     yield f"  http-response del-header {REPLICA_HEADER}"
     yield "  retries 3"
@@ -57,7 +58,7 @@ def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
 
 
 def to_relay(way: Way) -> Iterator[str]:
-    """Yield the last lines of a backend that leads through the relay."""
+    """Yield the last lines of a backend that forwards through the relay."""
     yield f"  http-request set-header {_TARGET} {way.relay_backend}|%[dst]|%[dst_port]"
     yield f"  http-response del-header content-length if {_ENDS_CALL}"
     yield "  retries 3"

@@ -21,7 +21,7 @@ ROUTES = "routes"
 PLAIN = "ports"
 """The backend of routes without settings."""
 PLAIN_RELAYED = "ports-relayed"
-"""The backend of such routes if they pass the relay."""
+"""The backend of routes without settings that pass through the relay."""
 _DESCRIBED = "# route "
 
 

@@ -1,4 +1,4 @@
-"""Extends the guard of a path to the other routes that lead to this path in the same replicas.
+"""Extends the guard of a path to the other routes that reach the same path in the same replicas.
 
 With a password on `shop.test/admin`, both `www.shop.test/admin` and a stripped `shop.test/api/admin` ask for it.
 """
@@ -14,9 +14,11 @@ from ...state.specs.service import Domain, HostPort
 
 
 def inherited_sites(sites: Sequence[Site]) -> list[Site]:
-    """Derive the additional sites that close the ways around guards. An address that users have listed stays as it is.
+    """Derive the additional sites that prevent guards from being bypassed. Addresses that users have listed are left
+    unchanged.
 
-    The `settings.path` of a derived site is the path of its original, because only that part may be stripped."""
+    The `settings.path` of a derived site is the path of its original, because only that part may be stripped.
+    """
     by_name: dict[str, list[Domain]] = {}
     by_port: dict[tuple[str, HostPort], list[Domain]] = {}
     for site in sites:

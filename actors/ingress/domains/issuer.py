@@ -10,7 +10,8 @@ from ...system.child_calls import call_without_loading
 
 
 class Obtained(NamedTuple):
-    """New certificates, each with the digest of its predecessor, and why others could not be obtained, by domain."""
+    """The result of `Issuer.obtain`. `certificates` are the new ones, each with the digest of its predecessor.
+    `problems` says, by domain, why others could not be obtained."""
 
     certificates: tuple[tuple[CertificateRecord, str], ...] = ()
     problems: dict[str, str] = {}
@@ -22,11 +23,11 @@ class Issuer(Protocol):
     """A source of certificates. All methods may block for a moment, so they are called from a separate thread."""
 
     port: int
-    """Where an ACME authority gets its proof, on loopback. 0: no authority asks for any."""
+    """The loopback port at which an ACME authority gets its proof, or 0 if no proof is needed."""
 
     def obtain(self, domains: Collection[str], known: Sequence[CertificateRecord], now_s: float) -> Obtained:
-        """Obtain missing certificates. This is called repeatedly with all domains, and a later call returns the results
-        that take long."""
+        """Obtain missing certificates. This is called repeatedly with all domains, and results that take longer are
+        returned by a later call."""
         ...
 
     def retry(self, domains: Collection[str]) -> None:

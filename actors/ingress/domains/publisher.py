@@ -1,4 +1,4 @@
-"""DomainPublisher: tells the web server which domains lead to which published ports, and obtains certificates.
+"""DomainPublisher: tells the web server which domains route to which published ports, and obtains certificates.
 
     Cluster       ── ClusterSites, KnownCertificates ──> DomainPublisher ── serve ──> WebServer
                   <── NewCertificates ─────────────────                  ── obtain ─> Issuer
@@ -57,16 +57,18 @@ __all__ = ["DOMAIN_PUBLISHER", "DomainPublisher", "Websites", "dashboard_route"]
 
 _POLL_S, _SOON_S = 1.0, 0.2
 _RESTS_S = 10.0
-"""While all is well and there is no news, polls only check whether the web server runs, for this long."""
+"""How long a rest lasts. While all is well and nothing changes, the polls during a rest only check whether the web
+server is running."""
 _BACKOFF = Backoff(first_s=(1.0, 3.0, 7.0, 15.0), longest_s=15.0)
-"""Each attempt to start the web server is a process, which fails while, for example, another program has its port."""
+"""The pauses between attempts to start the web server. Each attempt starts a process, which keeps failing while, for
+example, another program has its port."""
 _KNOWN_S = 15.0
 """After a start, the domains that were served before are kept for this time, until all clusters and ports are known."""
 _STORED_S = 5.0
 """How long a new certificate may take until it is in the log. After that, it is sent again: authorities only issue a
 few for the same domain per week."""
 _RECORDS_S = 15.0
-"""How long an authority is not asked for a domain whose DNS records are being created."""
+"""How long to wait before asking an authority for a domain whose DNS records are being created."""
 _WATCH_S = 10.0
 """How often a host without domains checks whether another program has the web ports."""
 _RESERVED = "this is the domain of the dashboard; give the service another one, or change DASHBOARD_DOMAIN"
@@ -75,8 +77,8 @@ _LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
 class Websites(msgspec.Struct, frozen=True, kw_only=True):
-    """What the DomainPublisher needs. host: the address of published ports that name none. address, http_port,
-    https_port: where the web server answers."""
+    """The settings of the DomainPublisher. `host` is the address of published ports that specify none. `address`,
+    `http_port` and `https_port` say where the web server listens."""
 
     server: WebServer
     issuer: Issuer
@@ -118,7 +120,7 @@ class _Sent(NamedTuple):
 
 
 class _Poll(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: compare what is served with what should be."""
+    """Sent by the DomainPublisher to itself when it is time to compare what is served with what should be."""
 
 
 class DomainPublisher(Actor):
@@ -159,11 +161,11 @@ class DomainPublisher(Actor):
         self._away = ""
         """Why the web server did not serve the routes. Empty if it did."""
         self._backoff = _BACKOFF
-        """When it is asked again."""
+        """When the web server is tried again after a failure."""
         self._is_broken = False
-        """Whether the reason is a fault of the web server itself."""
+        """Whether the reason in `_away` is a fault of the web server itself."""
         self._before: dict[tuple[str, str], Route] = {}
-        """What was served before a restart and is not known again yet."""
+        """The routes that were served before a restart, and whose sites and ports have not been reported again yet."""
         self._known_ns = 0
         self._site_ports: dict[tuple[str, str, str, str], HostPort] = {}
         """The published port of each site, by cluster, service, domain and path."""
@@ -353,8 +355,8 @@ class DomainPublisher(Actor):
         return tuple(sorted(routes if self._settings.dashboard is None else [*routes, self._settings.dashboard]))
 
     def _find_port(self, cluster: str, site: Site, last: HostPort) -> HostPort:
-        """Return the published port of a site, or its substitute while Docker Compose has that. If the port has
-        changed, the site keeps its `last` one until the proxy has opened the new one."""
+        """Return the published port of a site, or its substitute while Docker Compose holds that port. If the port has
+        changed, the site keeps its `last` port until the proxy has opened the new one."""
         ports = substitute_for(site.port), site.port, last
         return next((port for port in ports if self._ports.get((cluster, site.service, port))), site.port)
 

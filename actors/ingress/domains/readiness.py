@@ -14,7 +14,8 @@ STARTING, DRAINED, BROKEN, CUT_OFF = "starting", "drained", "broken", "cut-off"
 
 
 class Readiness(NamedTuple):
-    """What the health URL answers, provided that the proxy answers at the port `pulse`. 0: the proxy is not asked."""
+    """The answer of the health URL. It only applies while the proxy responds at the port `pulse`. If `pulse` is 0, the
+    proxy is not checked."""
 
     answer: str = STARTING
     pulse: int = 0

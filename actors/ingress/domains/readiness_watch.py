@@ -21,7 +21,7 @@ AskLostHosts = Callable[[Sequence[tuple[str, int]]], tuple[LostHost, ...]]
 
 
 class ReadinessWatch:
-    """Part of the DomainPublisher, which sets `drained`."""
+    """Keeps the answer of the health URL up to date. It is part of the DomainPublisher, which sets `drained`."""
 
     def __init__(self, server: WebServer, hosts: HostTable, ask_lost_hosts: AskLostHosts | None) -> None:
         self._server = server
@@ -38,13 +38,15 @@ class ReadinessWatch:
         """The facts from which the current answer follows, unless time alone can change that answer."""
 
     def note_ports(self, ports: PortsOpen) -> None:
-        """Remember the proxy's last pulse while it restarts, so that the URL fails meanwhile."""
+        """Record the proxy's ports. While the proxy restarts, its last pulse port is kept, so that the health URL fails
+        in the meantime."""
         self._served_here = ports.served_here
         if ports.pulse or not ports.ports:
             self._pulse = ports.pulse
 
     def update_answer(self, routes: Sequence[Route], now_s: float) -> None:
-        """Tell the web server what to answer. What is not known yet after a restart stays as it was."""
+        """Tell the web server what the health URL should answer. Facts that are not known yet after a restart keep
+        their previous values."""
         if not routes:
             return
         before = self._server.readiness()
