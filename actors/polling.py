@@ -23,8 +23,8 @@ def poll_until_timeout(
     """Yield the results of `read(is_last)`, the last one when the time is up. Leave the loop when you have what you
     need. `choose_pause_s` gets the time that has passed.
 
-    During an election there is no answer, but what the caller waits for continues. So Unavailable is only raised by the
-    last read, or once it has lasted for `max_silence_s`.
+    During an election there is no answer, but what the caller waits for continues. So Unavailable is only raised if the
+    last read fails with it, or once reads have been failing for `max_silence_s`.
     """
     began_s, give_up_s = now(), math.inf
     while True:

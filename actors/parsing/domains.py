@@ -1,4 +1,4 @@
-"""The domains of a service: their short form, their settings, and the port that leads to them."""
+"""The domains of a service: their short form, their settings, and the port that they route to."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def network_of(text: str) -> str:
 
 
 def is_redirect(target: str) -> bool:
-    """Whether a domain can send its visitors there."""
+    """Whether `target` is a valid destination for a redirect: a URL, a path or a domain name."""
     return bool(_URL.fullmatch(target) or ("*" not in target and _NAME.fullmatch(target.lower())))
 
 
@@ -135,8 +135,9 @@ def _ways_around(spec: ServiceSpec) -> Iterator[InvalidCall]:
 
 
 def _open_twins(spec: ServiceSpec) -> Iterator[InvalidCall]:
-    """Refuse an open route of a domain that serves the same pages as a guarded one, because a prefix is stripped. The
-    web server closes all narrower ways (`ingress/domains/inherited_guards.py`)."""
+    """Yield an error for each unguarded route of a domain that serves the same pages as a guarded one because a prefix
+    is stripped. Routes that reach only some of the guarded pages are protected by the web server instead
+    (`ingress/domains/inherited_guards.py`)."""
     roots = {
         i: (route.name, port.target or port.published)
         for i, route in enumerate(spec.domains)

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from ..errors import InvalidRequest, nearest_word
 
 MIN_ABBREVIATION = 3
-"""The length from which a known word, such as env, is suggested for one that begins with it."""
+"""The minimum length of a known word, such as `env`, for it to be suggested for an unknown word that begins with it."""
 
 
 class InvalidCall(InvalidRequest):

@@ -1,4 +1,5 @@
-"""Limits on what a short text may become: aliases, variables and shared definitions all repeat what is written once."""
+"""Limits on how far a short text may expand, since aliases, variables and shared definitions all repeat what is written
+once."""
 
 from __future__ import annotations
 
@@ -12,9 +13,9 @@ MAX_DEPTH = 100
 """How deeply lists and mappings may be nested."""
 TOO_DEEP = "lists and mappings are nested too deeply"
 LARGEST_SPECS = 8 << 20
-"""The size of all specs of a stack in bytes, which become one entry of the log."""
+"""The maximum total size of a stack's specs in bytes. Together, they become one entry of the log."""
 _PER_VALUE = 8
-"""Roughly what surrounds a value in JSON."""
+"""The approximate number of bytes of JSON syntax around each value."""
 
 
 class SizeLimit:

@@ -43,7 +43,7 @@ class NodeBody(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     resources: dict[str, Units] | None = None
     platform: NodePlatform | None = None
     gpu_model: str | None = None
-    """Of all its GPU devices."""
+    """The model of all GPU devices of the node."""
     drain: Drain | None = None
 
 

@@ -8,7 +8,7 @@ from hashlib import sha256, sha512
 from ..state.specs.credentials import HIDDEN
 
 MOST_USERS = 50
-"""The limit for one service, because HAProxy computes each hash when it starts."""
+"""The maximum number of users for one service. There is a limit because HAProxy computes each hash when it starts."""
 _LONGEST = 200
 _USER = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@+-]{0,63}")
 _LIKE_A_HASH = re.compile(r"\$[a-z0-9-]{1,20}\$|\{S?SHA\}")

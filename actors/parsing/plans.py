@@ -40,8 +40,8 @@ class ComposeDocument(msgspec.Struct, kw_only=True):
 
 
 class ComposeFile(msgspec.Struct, kw_only=True):
-    """Either a finished document with `services`, or a `document` with its `variables` and `profiles`. That is a
-    Compose file, as text or JSON, or a list of files to merge."""
+    """Either a finished document with `services`, or a `document` with its `variables` and `profiles`. The `document`
+    is a Compose file, as text or JSON, or a list of files to merge."""
 
     services: Annotated[dict[str, dict[str, Any]], msgspec.Meta(min_length=1)] | msgspec.UnsetType = msgspec.UNSET
     document: ComposeDocument | str | list[dict[str, Any] | str] | msgspec.UnsetType = msgspec.UNSET
@@ -78,7 +78,7 @@ class PlannedDrain(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
 
 
 class PlannedChange(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
-    """Exactly one of these."""
+    """The change to plan. Exactly one of these fields must be given."""
 
     service: PlannedService | msgspec.UnsetType = msgspec.UNSET
     call: ServiceCall | msgspec.UnsetType = msgspec.UNSET

@@ -8,7 +8,7 @@ from ..state.values.registry_logins import DOCKER_HUB, RegistryLogin
 from .errors import InvalidCall
 
 LONGEST = 10_000
-"""The maximum number of characters of a password, which can be the key of a cloud in JSON."""
+"""The maximum number of characters of a password, which can be a cloud provider's key in JSON."""
 _DOCKER_HUB = ("", DOCKER_HUB, "index.docker.io", "registry-1.docker.io", "registry.hub.docker.com")
 _REGISTRY = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?(:[0-9]{1,5})?|\[[0-9a-f:]+\](:[0-9]{1,5})?", re.ASCII)
 

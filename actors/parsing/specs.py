@@ -120,7 +120,8 @@ def merge(spec: ServiceSpec, patch: object) -> dict[str, Any]:
 
 
 def _removed_settings(spec: ServiceSpec, patch: Mapping[str, Any], merged: Mapping[str, Any]) -> dict[str, Any]:
-    """Spell out that a patch ends a tie or direct ports, because a spec that omits them would keep them."""
+    """Return explicit values for a tie or for direct ports that a patch removes, because a spec that merely omits them
+    would keep them."""
     removed: dict[str, Any] = {}
     parts = (patch.get("placement"), "tied_to"), (patch.get("labels"), TIE_LABEL)
     is_untied = any(isinstance(part, Mapping) and part.get(key, "") is None for part, key in parts)
@@ -270,7 +271,7 @@ def _rule_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
 
 
 def _are_node_names(names: tuple[str, ...]) -> bool:
-    """Check that a constraint can list them."""
+    """Check whether these are valid node names, which a constraint can list."""
     try:
         return constraints.read(on_nodes(names)).values == tuple([name.casefold() for name in names])
     except ValueError:

@@ -40,7 +40,8 @@ Struct = TypeVar("Struct", bound=msgspec.Struct)
 
 
 def converted(body: object, kind: type[Struct], example: str = "", also: Iterable[str] = ()) -> Struct:
-    """Convert a decoded JSON body to a struct. Raises InvalidCall. also: fields at other places, for suggestions."""
+    """Convert a decoded JSON body to a struct. Raises InvalidCall. `also` lists fields that are valid elsewhere in the
+    body, and are used for suggestions."""
     advice = f"send for example {example}" if example else ""
     if not isinstance(body, Mapping):
         raise InvalidCall("$", "expected an object", advice)
@@ -59,7 +60,8 @@ def converted(body: object, kind: type[Struct], example: str = "", also: Iterabl
 
 
 def describe_error(error: msgspec.ValidationError, words: Mapping[Any, str] = JSON_WORDS, got: str = "") -> str:
-    """Say what is wrong with a value, in these `words` for types. `got` shows the value instead of its type."""
+    """Say what is wrong with a value. `words` has the names to use for types. If `got` is given, it is shown instead of
+    the value's type."""
     text, _, _ = _split_error(error)
     if found := _WRONG_TYPE.fullmatch(text):
         *names, actual = [words.get(_TYPES.get(name), name) for name in (*found[1].split(" | "), found[2])]
@@ -93,7 +95,8 @@ def _advise(text: str, wanted: Any) -> str:
 
 
 def _split_error(error: msgspec.ValidationError) -> tuple[str, str, bool]:
-    """Return the message, its path, and whether it is about a key there. The message can quote any text of a user."""
+    """Split a msgspec error into its message and its path, and say whether it concerns a key at that path. The message
+    may quote arbitrary user text."""
     text, _, rest = str(error).rpartition(" - at `")
     place = _PLACE.fullmatch(rest)
     return (text, place[2], bool(place[1])) if place else (str(error), "$", False)

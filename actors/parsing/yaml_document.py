@@ -140,7 +140,8 @@ class Document:
         self.file = file
         self.mistakes: list[Mistake] = []
         self.replaced: list[Path] = []
-        """Where `!reset` or `!override` discards the value of earlier files. The value lacks what has `!reset`."""
+        """The paths at which `!reset` or `!override` discards the value of earlier files. Keys with `!reset` are left
+        out of `value`."""
         self._with_aliases = with_aliases
         self._keys: dict[Path, tuple[int, int]] = {}
         self._values: dict[Path, tuple[int, int]] = {}
@@ -270,7 +271,8 @@ class Document:
 
 
 def find_place(values: Sequence[Any], path: str) -> tuple[int, Path]:
-    """Find the last of several merged values that has most of a path. Returns its index and that part of the path."""
+    """Among several values that were merged, find the last one that contains the longest prefix of a path. Returns its
+    index and that prefix."""
     found = [_existing(value, path.removeprefix("$")) for value in values]
     # Positions in a list change if several files add to it.
     keys = [tuple(takewhile(lambda part: isinstance(part, str), parts)) for parts in found]

@@ -34,13 +34,13 @@ class _Size(msgspec.Struct):
 
 
 class YamlLimits:
-    """Texts that are checked by the same instance share the limits on aliases."""
+    """Checks YAML texts against the limits. All texts that one instance checks share the limits on aliases."""
 
     def __init__(self) -> None:
         self._values = self._characters = 0
 
     def check_text(self, text: str) -> None:
-        """Raise BeyondLimit, or YAMLError if the text turns out not to be YAML before that."""
+        """Raise BeyondLimit if the text exceeds a limit, or YAMLError if a syntax error is found first."""
         anchors: dict[str | None, _Size] = {}
         around: list[_Size] = []
         for event in yaml.parse(text, Loader=BASE_LOADER):

@@ -34,7 +34,7 @@ def source_address(other: str) -> str:
 
 
 def main_address() -> str:
-    """Return the lasting address of the interface with the default route, IPv4 first. Empty if that is not known."""
+    """Return the permanent address of the interface with the default route, IPv4 first. Empty if that is not known."""
     return (lasting_addresses(4) or lasting_addresses(6) or [""])[0]
 
 

@@ -1,4 +1,7 @@
-"""Facts about this machine and its processes. Outside of Linux, psutil supplies some; servers save its memory."""
+"""Facts about this machine and its processes.
+
+Outside of Linux, psutil supplies some of them. On Linux it is not imported, which saves memory in servers.
+"""
 
 from __future__ import annotations
 

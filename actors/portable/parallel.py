@@ -17,12 +17,12 @@ if TYPE_CHECKING:
     from concurrent.futures import Executor
 
 MAX_WINDOWS_PROCESSES = 61
-"""ProcessPoolExecutor refuses more there."""
+"""The largest pool that ProcessPoolExecutor allows on Windows."""
 
 
 def count_workers(root: Path = Path("/")) -> int:
-    """Count how many further processes like this one have a processor and enough memory, at least one. The limits of a
-    container count. `root` has `proc` and `sys`."""
+    """Count how many more processes like this one the machine has processors and memory for, but at least one. The
+    limits of a container are respected. `root` is the directory that contains `proc` and `sys`."""
     processors = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
     if IS_LINUX:
         own = _read_field(root / "proc/self/status", "VmRSS:", 1.0) * 1024

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 SSH_FAILED = 255
 """The exit code of `ssh` itself. All other codes come from the command on the other machine."""
 _WITHOUT_HABITS = ("RemoteCommand=none", "ClearAllForwardings=yes")
-"""Options that turn off what a configuration sets up for interactive logins, which would replace our command or occupy
-the user's ports."""
+"""Options that turn off what a user's configuration sets up for interactive logins, because it would replace our
+command or occupy the user's ports."""
 
 
 def ssh_command(

@@ -12,14 +12,16 @@ from .kinds import problem
 
 
 def not_allowed(refusal: str, needed: Allowance, command: str = "") -> NotAllowed:
-    """Return the cause of a refusal that a setting would end. `command` grants the same to a single stack."""
+    """Build the cause of a refusal that the server setting `needed` would lift. `command` grants the same permission to
+    a single stack."""
     has_data = any(is_data(Mount(type="bind", source=path, target=path)) for path in needed.mounts)
     has_data = has_data and not needed.privileged and not command
     return NotAllowed(refusal=refusal, needed=needed, command=command, has_data=has_data)
 
 
 def with_joint_setting(refusals: Mapping[str, NotAllowed]) -> dict[str, NotAllowed]:
-    """Give all refusals that a setting would end the same one, so that one restart is enough. They are by service."""
+    """Make all refusals that a server setting would lift name one combined setting, so that a single restart is enough.
+    `refusals` and the result are keyed by service."""
     needed = Allowance()
     for refused in refusals.values():
         needed |= refused.needed or Allowance()

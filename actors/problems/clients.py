@@ -14,12 +14,14 @@ from .words import counted, some
 STARTS_S = 10.0
 """A replica may take this long to open its ports, because the proxy lets clients wait that long."""
 REOPENS_S = 120.0
-"""How long a release may take to open a port that would count as unused, had it not been open before."""
+"""How long a release may take to reopen a port that an earlier version listened on. Without that history, the port
+would count as unused."""
 
 
 class Listeners(TypedDict):
-    """How many replicas of a service on one engine listen on a port, and how many do not. The other fields describe
-    the one that has not for the longest time. Hosts exchange this, so fields are only added, and may be missing."""
+    """How many replicas of a service on one engine listen on a port, and how many do not. The other fields describe the
+    replica on which the port has been closed longest. Hosts exchange this, so fields are only added, and may be
+    missing."""
 
     service: str
     port: int
@@ -27,12 +29,12 @@ class Listeners(TypedDict):
     closed: int
     closed_s: NotRequired[float]
     sockets: NotRequired[list[tuple[str, int]]]
-    """The addresses and ports on which it listens, if that is known."""
+    """The addresses and ports on which that replica listens, if they are known."""
     has_domain: NotRequired[bool]
     is_taken_over: NotRequired[bool]
-    """Whether Docker has published it since a takeover. Compose does not mind if such a port is never used."""
+    """Whether Docker has published the port since a takeover. Compose does not mind if such a port is never used."""
     was_open: NotRequired[bool]
-    """Whether an earlier version has listened on it."""
+    """Whether an earlier version has listened on the port."""
 
 
 class FailingRequests(TypedDict):
@@ -56,7 +58,8 @@ class ClientFacts(TypedDict):
 
 
 def client_problems(engines: Sequence[ClientFacts]) -> list[ProblemView]:
-    """A closed port explains why its clients get no replica."""
+    """Find closed ports, failing requests and failing replicas. Failing requests are not reported for a service whose
+    closed port already explains them."""
     ports: dict[str, dict[int, list[tuple[str, Listeners]]]] = {}
     for engine in engines:
         for listener in engine.get("listeners", ()):
@@ -133,7 +136,8 @@ def _guess_cause(kind: str, port: int) -> str:
 
 
 def _failing(engines: Sequence[ClientFacts]) -> Iterator[ProblemView]:
-    """All engines of a host report the same."""
+    """Yield a problem for each service whose requests mostly fail. All engines of a host report the same requests, so
+    each host counts once."""
     by_host = {engine.get("host", ""): failing for engine in engines if (failing := engine.get("failing"))}
     services: dict[str, list[tuple[str, FailingRequests]]] = {}
     for host, failing in sorted(by_host.items()):

@@ -31,8 +31,8 @@ class TroubledHost(NamedTuple):
 
 
 def condition_problems(hosts: Sequence[TroubledHost], steady: Collection[str] = ()) -> Iterator[ProblemView]:
-    """Report the faults of hosts. `steady` has the addresses of the hosts that the leader has heard without a break. If
-    any other host cannot be reached, the host is the problem, and not the path to it."""
+    """Report the faults of hosts. `steady` has the addresses of the hosts that the leader has been in contact with
+    continuously. If any other host cannot be reached, that host is the problem, and not the path to it."""
     divided: dict[tuple[str, ...], str] = {}
     for host in hosts:
         for condition in host.conditions:

@@ -76,7 +76,7 @@ def _explain_conversion(volumes: VolumeTable, condition: PoolCondition) -> str:
 
 
 def _list_weaknesses(volumes: VolumeTable, condition: PoolCondition) -> Iterator[ProblemView]:
-    """Yield what is wrong with the copies of a source that responds. The first explains the others."""
+    """Yield the problems with the copies of a stack whose source responds. The first problem explains the others."""
     pool, facts, status = condition.pool, condition.facts, condition.source_status
     stack, volume, needed = pool.stack, pool.volumes[0], pool.count - 1
     if status is not None and status.problem and status.epoch != pool.epoch:
@@ -180,7 +180,7 @@ def _find_kept_copies(volumes: VolumeTable) -> Iterator[ProblemView]:
 
 def list_recovering(state: ClusterState, conditions: Sequence[PoolCondition], now_ms: int) -> list[str]:
     """List the services of stacks that have only just started again after a failover. `now_ms` is on the cluster clock.
-    The failed requests that their ports remember are from before that."""
+    Any failed requests that their ports remember date from before that start."""
     found: list[str] = []
     for pool, facts in [(condition.pool, condition.facts) for condition in conditions]:
         if pool.takeover is not None and facts.wall_ms - pool.takeover.at_ms < MIN_TAKEOVER_S * 1_000:

@@ -15,11 +15,12 @@ from ..state.values.task_states import TaskState
 ENDS = 3
 RECOVERS_AFTER = 3
 SHORTEST_MS = 10_000
-"""A replica that ends at once has recovered after three times this long."""
+"""The minimum assumed time between two ends. A replica that ends immediately thus counts as recovered once it has run
+three times this long."""
 
 
 class Loop(msgspec.Struct, frozen=True, kw_only=True):
-    """The last `count` ends of the replica in this slot were within `span_ms`."""
+    """A crash loop: the replica in `slot` has ended `count` times within `span_ms`, most recently at `last_ms`."""
 
     slot: int
     count: int
@@ -32,10 +33,10 @@ class Loop(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def worst_loop(ended: Iterable[Past], template: int, running_since_ms: Mapping[int, int], now_ms: int) -> Loop | None:
-    """The replica that has ended most often and has not recovered. Crashes come before ends without an error.
+    """Find the replica that has ended most often and has not recovered. Crashes rank above ends without an error.
 
-    ended: oldest first. Versions before `template` do not count. running_since_ms: for each slot that has a replica. It
-    is `now_ms` while the replica starts.
+    `ended` is ordered oldest first, and versions before `template` are ignored. `running_since_ms` has an entry for
+    each slot with a replica, which is `now_ms` while the replica is starting.
     """
     by_slot: dict[int, list[Past]] = {}
     for past in ended:
@@ -47,7 +48,7 @@ def worst_loop(ended: Iterable[Past], template: int, running_since_ms: Mapping[i
 
 
 def _loop(ended: list[Past], running_since_ms: int | None, now_ms: int) -> Loop | None:
-    """The ends of one slot. None if they are too few, or its replica has recovered."""
+    """Describe the crash loop of one slot. Returns None if it has too few ends, or if its replica has recovered."""
     if len(ended) < ENDS:
         return None
     last = ended[-1]

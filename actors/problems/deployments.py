@@ -1,5 +1,7 @@
-"""Says with a deployment what would otherwise be noticed later: what a setting of the server refuses, where published
-ports answer, and that replicas are simulated."""
+"""The notes on a deployment, which tell users what they would otherwise only notice later.
+
+They say what a setting of the server refuses, where published ports answer, and that replicas are simulated.
+"""
 
 from __future__ import annotations
 
@@ -114,7 +116,8 @@ def _simulated(services: Sequence[Service]) -> ProblemView:
 
 
 def _places(spec: ServiceSpec, published_at: str, domains_at: tuple[str, int], *, is_local: bool) -> list[str]:
-    """Where the domains and ports of a service answer that only this machine can reach, or the others."""
+    """List the addresses at which the domains and ports of a service answer: with `is_local`, those that only this
+    machine can reach, and otherwise the rest."""
     web_host, https_port = domains_at
     is_here = https_port and is_loopback(web_host) == is_local
     found = [url_of(f"{domain.name}{domain.path}", https_port) for domain in spec.domains] if is_here else []

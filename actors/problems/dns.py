@@ -13,8 +13,8 @@ CHECK_SETTINGS = "check the provider and the settings, which `raftyard dns add` 
 
 
 def provider_problem(zone: str, why: str, host: str = "") -> ProblemView:
-    """Report a fault of a DNS provider. `why` may end with advice, after a semicolon. `host` is the address of a host
-    that does not lead."""
+    """Report a fault of a DNS provider. `why` may end with advice, after a semicolon. `host` is the address of the
+    affected host, if that is not the leader's."""
     what, advice = split_advice(why)
     where = f" from {host}" if host else ""
     reason = sentence(advice or CHECK_SETTINGS)

@@ -16,7 +16,8 @@ from .words import sentence, some, span
 PENDING = encode(CertificatePending())
 """The problem of a new domain that will answer in a moment."""
 _MAX_WARNED_S = 14 * 86_400
-"""How long before its end a certificate of the user is reported, unless it is short-lived."""
+"""How long before it expires a certificate that the user has supplied is reported. Short-lived certificates are
+reported later."""
 
 
 class ClosedDomain(TypedDict):
@@ -25,7 +26,7 @@ class ClosedDomain(TypedDict):
     service: str
     domain: str
     problem: str
-    """Why, and what to do after a semicolon."""
+    """Why the domain is not served, followed by a semicolon and what to do."""
     lacks: NotRequired[str]
     """The program that has to be installed."""
     host: NotRequired[str]
@@ -41,8 +42,8 @@ class ExpiringCertificate(TypedDict):
     left_s: float
     """How long it is still valid. Negative: it has expired."""
     problem: str
-    """Why it cannot be renewed, and what to do after a semicolon. Empty if the user has supplied the certificate, and
-    must replace it."""
+    """Why the certificate cannot be renewed, followed by a semicolon and what to do. Empty if the user has supplied the
+    certificate, and must replace it."""
 
 
 class RefusedCertificate(TypedDict):
@@ -59,7 +60,7 @@ class DashboardReport(TypedDict):
 
     domain: str
     problem: str
-    """Why it is not served, and what to do after a semicolon. Empty if it is."""
+    """Why the dashboard is not served, followed by a semicolon and what to do. Empty if it is served."""
     host: NotRequired[str]
 
 

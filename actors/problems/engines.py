@@ -15,9 +15,9 @@ from .networks import network_problems
 from .words import counted, mebibytes, sentence, some
 
 FULL_MIB = 20
-"""A disk with less free space is full: a write that fails often leaves a little."""
+"""A disk with less free space than this counts as full, because a failed write often leaves a little space."""
 BUILD_CACHE = "Docker's build cache"
-"""Among the `uses` of a disk. Hosts exchange this name."""
+"""The name of one of the `uses` of a disk. Hosts exchange this name."""
 
 
 class ClosedPort(TypedDict):
@@ -45,7 +45,7 @@ class DiskHealth(TypedDict):
 
 
 class StrayContainer(TypedDict):
-    """A running container of Docker Compose to which no replica has yielded. `service` is a full name."""
+    """A running container of Docker Compose that does not take the place of any replica. `service` is a full name."""
 
     name: str
     stack: str
@@ -60,21 +60,23 @@ class EngineHealth(TypedDict):
     away: str
     """Why the engine does not respond."""
     answers: NotRequired[list[bool | None]]
-    """Meanwhile, whether each replica that was running still answers. None if that is unknown."""
+    """While the engine does not respond: whether each replica that was running still answers. None if that is
+    unknown."""
     ports: list[ClosedPort]
     unhealthy: dict[str, UnhealthyReplicas]
     """By service."""
     disks: NotRequired[list[DiskHealth]]
     outdated_networks: NotRequired[dict[str, str]]
-    """A service in each network that has other settings than its spec."""
+    """The networks whose settings differ from their spec, each with one of the services in it."""
     outdated_volumes: NotRequired[dict[str, str]]
-    """Volumes that exist with other options than their service has, and this service."""
+    """The volumes that exist with other options than their service specifies, each with that service."""
     failed_commands: NotRequired[dict[str, str]]
-    """Services with a command after the start that failed, and why."""
+    """The services whose post-start command has failed, each with the reason."""
     warnings: NotRequired[dict[str, str]]
     """What the engine has said about the settings of each service, such as a limit that it has discarded."""
     networks: NotRequired[dict[str, str]]
-    """The networks of replicas here, and why they do not reach those on other hosts, if so."""
+    """The networks of the replicas on this engine, each with the reason why it does not reach replicas on other hosts,
+    or an empty string if it does."""
     no_addresses: NotRequired[str]
     """Why services have no addresses here."""
     strays: NotRequired[list[StrayContainer]]
@@ -84,8 +86,8 @@ class EngineHealth(TypedDict):
     """In the report for cluster 0: the replicas of clusters that do not run on its host."""
     listeners: NotRequired[list[Listeners]]
     failing: NotRequired[list[FailingRequests]]
-    paths: NotRequired[list[PathReport]]
     """The published ports of its host whose requests mostly fail."""
+    paths: NotRequired[list[PathReport]]
     host: NotRequired[str]
     """The address of its host, if there are several."""
 

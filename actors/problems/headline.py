@@ -28,9 +28,9 @@ class Activity(TypedDict):
     is_simulated: NotRequired[bool]
     """Whether all replicas are simulated. Older leaders do not say it."""
     spreading: NotRequired[list[str]]
-    """The services of which a replica is moving to a host that has fewer."""
+    """The services that are moving a replica to a host with fewer of their replicas."""
     recovering: NotRequired[list[str]]
-    """The services whose failed requests a failover has just ended."""
+    """The services that have just restarted after a failover, so that their failed requests date from before it."""
     domains: NotRequired[tuple[int, int]]
     """How many domains redirect or have a running replica, and how many there are."""
     volumes: NotRequired[tuple[int, int]]
@@ -75,10 +75,10 @@ def _share(count: int, total: int, noun: str, singular: str, plural: str) -> str
 def health_of(
     problems: Sequence[ProblemView], activity: Activity | None, summary: str = "", *, count: int = 0
 ) -> HealthView:
-    """The answer for a cluster with these problems.
+    """Build the health view of a cluster with these problems.
 
-    activity: None if there is no leader that knows it. summary: what to add if nothing is wrong. count: the number of
-    all problems, if these are not all.
+    `activity` is None if there is no leader that knows it. `summary` is added if nothing is wrong. `count` is the total
+    number of problems, if `problems` is incomplete.
     """
     found = by_severity([*problems])
     level, headline, details = _sentences(found, activity, summary)

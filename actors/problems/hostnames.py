@@ -43,7 +43,8 @@ class Hostnames:
         return problem | {"sentence": self.in_sentence(problem["sentence"], problem.get("nodes", ()))}
 
     def in_sentence(self, text: str, nodes: Collection[str] = ()) -> str:
-        """A name that a user has chosen could be any word, so it only counts if it is one of `nodes`."""
+        """Add hostnames to the node names and addresses in a sentence. A node name that a user has chosen could be any
+        word, so it is only recognized if it is in `nodes`."""
 
         def named(found: re.Match[str]) -> str:
             word = found[0]

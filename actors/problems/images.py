@@ -15,8 +15,8 @@ from .words import sentence
 
 
 def without_answer(cause: Cause) -> tuple[str, str]:
-    """The cause with advice in place of the registry's answer, and this answer. The second part is empty, and the
-    first one unchanged, unless an image does not exist or access to it is denied."""
+    """Return the text of a cause with advice in place of the registry's answer, and the answer itself. Unless the image
+    does not exist or access to it is denied, the text is unchanged and the answer is empty."""
     if not isinstance(cause, ImageNotPulled) or not is_image_unknown(cause.answer):
         return str(cause), ""
     name = cause.image.removesuffix(":latest")  # The engine adds it to names without a tag.

@@ -1042,8 +1042,9 @@ def problem(
     age_s: float | None = None,
     **facts: Any,
 ) -> ProblemView:
-    """A problem of this kind. `service`, `nodes` and `cluster` are what is affected. age_s: how long ago the event was
-    from which it is known, or None if it is true now. `facts` are the other names in the kind's texts."""
+    """Create a problem of this kind. `service`, `nodes` and `cluster` are what is affected. If the problem is known
+    from a past event, `age_s` is the age of that event; it is None for a current condition. `facts` fill in the other
+    names in the kind's texts."""
     found = KINDS[kind]
     facts = {"reason": "", "more": "", "service": service, "cluster": cluster} | facts
     view: ProblemView = {
@@ -1078,8 +1079,8 @@ def in_cluster(problem: ProblemView, cluster: str) -> ProblemView:
 
 
 def by_severity(problems: list[ProblemView]) -> list[ProblemView]:
-    """The worst first: broken parts of hosts, what clients notice, then by severity, with services that are down before
-    the rest. Otherwise in the order of `KINDS`, which has causes before their effects."""
+    """Sort problems, the worst first: broken parts of hosts, then problems that clients notice, then by severity, with
+    services that are down before the rest. Ties follow the order of `KINDS`, which has causes before their effects."""
     order = {kind: place for place, kind in enumerate(KINDS)}
 
     def rank(view: ProblemView) -> tuple[int, ...]:

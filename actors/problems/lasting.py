@@ -1,7 +1,8 @@
 """Recognises which problems have lasted long enough for a notification, and which are over.
 
-A problem that comes and goes within a minute is neither. A service or node has one problem of each grade at a time. So
-a worse problem is news, while another symptom is not."""
+A problem that comes and goes within a minute is not reported at all. A service or node has at most one problem of each
+grade at a time, so a worse problem causes a new notification, while another symptom of the same grade does not.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +16,7 @@ LASTS_S = 60.0
 NOTIFIED_S = 2 * LASTS_S
 """How long an event is shown as a problem, so that a notification is sent for it."""
 REMEMBERED_S = 3_600.0
-"""The longest time for which a problem must be gone until it is over."""
+"""The longest time for which a problem may have to be absent before it counts as over."""
 GAP_S = 25.0
 """A problem that is missing for less than this has not ended: an engine may have answered late."""
 _HIDES_OTHERS = ("no-leader", "old-version", "cannot-load")
@@ -31,13 +32,14 @@ class LastingProblems:
     def __init__(self, now_s: float) -> None:
         self._since_s = now_s
         self._seen: dict[tuple[str, int], tuple[float, float]] = {}
-        """When something was first and last seen with a problem of at least this grade."""
+        """By affected subject and grade: when the subject was first and last seen with a problem of at least that
+        grade."""
         self._now: dict[str, ProblemView] = {}
-        """The worst problem of everything that has one."""
+        """The worst current problem of each affected subject."""
         self._unknown: tuple[str, ...] = ()
 
     def look(self, clusters: Mapping[str, HealthView], now_s: float) -> None:
-        """The health of each cluster at this time."""
+        """Record the health of each cluster at `now_s`."""
         self._now, self._unknown = {}, tuple([name for name, health in clusters.items() if is_partial(health)])
         for cluster, health in clusters.items():
             for problem in sorted(health["problems"], key=_grade, reverse=True):
@@ -72,8 +74,9 @@ class LastingProblems:
 
 
 def is_well(clusters: Mapping[str, HealthView], known: Notifying) -> bool:
-    """Whether heartbeats may be sent. Their own failures do not prevent the next attempt. Nor does a warning that
-    has already been reported, because a monitor that is already alarmed would not report an outage."""
+    """Whether the clusters are healthy enough for heartbeats to be sent. A failed heartbeat does not prevent the next
+    one. Nor does a warning that has already been reported, because a monitor that is already alarmed would not report
+    an outage."""
     heartbeats = [receiver.name for receiver in known.receivers if receiver.is_heartbeat]
     arrived = _list_arrived(known)
 
@@ -89,7 +92,8 @@ def is_well(clusters: Mapping[str, HealthView], known: Notifying) -> bool:
 
 
 def _list_arrived(known: Notifying) -> dict[str, int]:
-    """Return the worst grade of everything whose problem has reached a receiver that still answers."""
+    """Return, for each affected subject, the worst grade of problem that has been delivered to a receiver that still
+    answers."""
     readers = {receiver.name for receiver in known.readers if not receiver.problem}
     lacking: dict[str, set[str]] = {}
     for notification in known.waiting:
@@ -111,7 +115,8 @@ def _grade(problem: ProblemView) -> int:
 
 
 def _affected_by(problem: ProblemView, cluster: str) -> Collection[str]:
-    """A service, each of several nodes, or something else of the cluster, in the form of subjects without a grade."""
+    """List what a problem affects, as subjects without a grade: a service, each of its nodes, or some other part of the
+    cluster."""
     if "service" in problem:
         return (f"{cluster}/service/{problem['service']}",)
     about = f":{quote(problem['about'], safe='')}" if "about" in problem else ""

@@ -25,7 +25,7 @@ _AS_DOCKER = {"delay_s": 0.1, "max_delay_s": 60.0, "reset_s": 10.0}
 
 
 def read_deploy(service: dict[str, Any], draft: Draft, notes: Notes) -> None:
-    """Read all these keys of a service. The keys under `deploy` take precedence."""
+    """Read all `KEYS` of a service. The keys under `deploy` take precedence."""
     path = draft.path
     _limits(service, draft)
     if service.get("scale") is not None:
@@ -69,7 +69,8 @@ def _limits(service: dict[str, Any], draft: Draft) -> None:
 
 
 def _swap(value: object, draft: Draft, notes: Notes) -> None:
-    """Read the limit for memory and swap together, after the limit for memory. -1 means no limit."""
+    """Read `memswap_limit`, the limit for memory and swap together. The memory limit must have been read first. -1
+    means no limit."""
     path = f"{draft.path}.memswap_limit"
     total = -1 if value in (-1, "-1") else mib(value, path)
     if total > 0 and not 0 < (draft.get("limits.memory_mib") or 0) <= total:

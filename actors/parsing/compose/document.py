@@ -79,7 +79,8 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     without_replicas: tuple[str, ...] = ()
     """The services for which the document does not specify the number of replicas."""
     without_marks: tuple[str, ...] = ()
-    """The services that keep their `force_update`, which marks a build. `up` always states the marks itself."""
+    """The services for which the document does not set `force_update`, which marks a build. They keep their current
+    value. Empty for documents from `up`, which always sets these marks itself."""
     built: tuple[str, ...] = ()
     """The services whose image is built, so that no registry has it."""
     inactive: tuple[str, ...] = ()
@@ -88,7 +89,7 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the user has named the services to deploy. The others are `inactive`, too."""
     like_compose: bool | None = None
     compose_labels: dict[str, dict[str, str]] = {}
-    """For both, see `PutStack`."""
+    """For this field and `like_compose`, see `PutStack`."""
     inferred_restarts: tuple[str, ...] = ()
     """The services whose restart policy is not from the document."""
     networking: StatedNetworking = msgspec.field(default_factory=StatedNetworking)
@@ -216,7 +217,7 @@ class _Reader:
         return ((draft.name, draft) for draft in drafts.values())
 
     def _add_steps(self, known: dict[str, dict[str, Any]]) -> None:
-        """Add the `pre_start` steps of these services to them."""
+        """Add the `pre_start` steps of the services in `known` to `known`, as services of their own."""
         size = SizeLimit()
         for service in [name for name, keys in known.items() if keys.get("pre_start")]:
             for name, step in read_steps(service, known[service], self.notes, _KNOWN, _IGNORED).items():

@@ -26,8 +26,8 @@ def has_traefik(services: Mapping[str, Any]) -> bool:
 
 
 def read_labels(drafts: Mapping[str, Draft], notes: Notes, networking: NetworkingReader) -> None:
-    """Give services the domains in their labels, unless they have others, or are jobs. Routers that cannot be followed
-    are reported as ignored, because the file may be meant for a Traefik elsewhere."""
+    """Give services the domains in their Traefik labels, unless they already have domains or are jobs. Routers that
+    Raftyard cannot implement are reported as ignored, because the file may be meant for a Traefik elsewhere."""
     labels = {name: _labels(draft) for name, draft in drafts.items() if not _is_job(draft)}
     for name, routers in routers_by_service(labels).items():
         if drafts[name].get("domains") is not None:
@@ -64,8 +64,8 @@ def _labels(draft: Draft) -> dict[str, str]:
 
 
 def use_exposed_port(exposed: object, draft: Draft) -> None:
-    """Let domains without a port lead to the value of `expose`, if that names exactly one TCP port. Invalid domains
-    stay as they are, and are refused later."""
+    """Route domains without a port to the port in `expose`, if that names exactly one TCP port. Invalid domains stay as
+    they are, and are refused later."""
     domains = draft.get("domains")
     if not isinstance(exposed, list) or not isinstance(domains, list) or _publishes_tcp(draft):
         return
@@ -80,7 +80,7 @@ def use_exposed_port(exposed: object, draft: Draft) -> None:
 
 
 def _publishes_tcp(draft: Draft) -> bool:
-    """Check whether a service publishes TCP ports. Its domains then lead to the first of them."""
+    """Check whether a service publishes TCP ports. Its domains then route to the first of them."""
     ports = draft.get("ports")
     given = [port for port in ports if isinstance(port, Mapping)] if isinstance(ports, list) else []
     return any((port.get("protocol", "tcp"), port.get("mode", "ingress")) == ("tcp", "ingress") for port in given)

@@ -1,4 +1,7 @@
-"""The document of a stack that users edit. It omits what Raftyard has added to the specs, which a deployment keeps."""
+"""The Compose document of a stack in the form that users edit.
+
+It omits the settings that Raftyard itself has added to the specs, because a deployment preserves those anyway.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,8 @@ from .writer import compose_file
 
 
 def write_editable(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
-    """Write a Compose file that deploys these services as they are. Empty if there is none."""
+    """Write a Compose file that deploys these services as they are. Returns an empty string if no file can express
+    them."""
     return compose_file(stack, {name: _without_additions(spec) for name, spec in specs.items()})
 
 
@@ -48,7 +52,8 @@ def _describes(read: StackSpec, specs: Mapping[str, ServiceSpec]) -> bool:
 
 
 def _without_additions(spec: ServiceSpec) -> ServiceSpec:
-    """Remove the mark of a build, the tie to a host, and what a takeover has left to Docker."""
+    """Remove what Raftyard has added to a spec: the mark of a build, the tie to a host, and the settings that a
+    takeover has left to Docker."""
     if has_docker_ports(spec):
         spec = replace(spec, ports=tuple([replace(port, mode="ingress") for port in spec.ports]))
     return tidied(replace(with_tie(with_taken_over(spec, None), (), as_label=False), force_update=0))

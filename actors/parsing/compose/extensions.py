@@ -16,7 +16,8 @@ _PLACES = "it belongs to a service, a volume, a mount or the top level; check it
 
 
 def explain_extension(key: str, *, is_top_level: bool) -> str:
-    """Say what is wrong with a key that is not read where it is. Empty if it is the user's own extension."""
+    """Explain why an extension key is ignored although it seems meant for Raftyard: it is misplaced or misspelled.
+    Returns an empty string for the user's own extensions."""
     if key == OURS:
         return _PLACES
     word = key.lower().removeprefix("x-")
@@ -37,11 +38,12 @@ def check_misplaced_keys(service: object, path: str, compose_keys: Sequence[str]
 
 
 def is_wrong_extension(path: str) -> bool:
-    """Check whether the path of an ignored part ends in such a key."""
+    """Check whether the path of an ignored part ends in a misplaced or misspelled `x-raftyard`."""
     above, _, key = path.rpartition(".x-")
     return bool(above and explain_extension(f"x-{key}", is_top_level=above == "$"))
 
 
 def describe_wrong_extensions(ignored: Iterable[tuple[str, str]]) -> list[str]:
-    """Write a line for each such key among the paths and reasons of a document's ignored parts."""
+    """Write a line for each misplaced or misspelled `x-raftyard` among the (path, reason) pairs of a document's ignored
+    parts."""
     return [f"{path.removeprefix('$.')} is {why}" for path, why in ignored if is_wrong_extension(path)]

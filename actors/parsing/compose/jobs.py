@@ -10,7 +10,7 @@ from .notes import Notes
 from .values import kind_of
 
 JOBS = "$.jobs."
-"""The paths of their warnings begin with this."""
+"""The prefix of the paths in warnings about jobs."""
 _ON_SCHEDULE = 'move it to services, with x-raftyard: {mode: cron, schedule: "…"} instead of triggers'
 _ON_REQUEST = "move it to services, with scale: 0 instead of triggers, and start it with `raftyard run`"
 

@@ -19,7 +19,8 @@ def has_limited_ports(spec: ServiceSpec, stack: str, *, closes: bool = True) -> 
 
 
 def predates_limits(spec: ServiceSpec, stored: ServiceSpec | None, stack: str) -> bool:
-    """Check whether a service was deployed in the same networks without their limits, and so keeps its ports."""
+    """Check whether a service was already deployed in the same networks before their limits were applied. Such a
+    service keeps its ports."""
     if stored is None or not has_limited_ports(stored, stack):
         return False
     if (is_isolated(spec), find_binding(spec, stack)) != (is_isolated(stored), find_binding(stored, stack)):
@@ -33,7 +34,7 @@ def predates_limits(spec: ServiceSpec, stored: ServiceSpec | None, stack: str) -
 
 
 def limit_ports(draft: Draft, spec: ServiceSpec, notes: Notes) -> ServiceSpec:
-    """Read the draft of this spec again, with its ports bound or closed."""
+    """Bind or close the ports in a draft, as the networks of its `spec` require, and return the new spec."""
     if is_isolated(spec):
         _close_ports(draft, spec)
         notes.ignore(f"{draft.path}.ports", "as under Compose, they are closed, because all its networks are internal")

@@ -7,7 +7,7 @@ from .values import mib, pairs, text, whole
 
 
 def read_logging(given: object, draft: Draft, notes: Notes) -> None:
-    """Keep the options as they are for Docker. Podman and processes only get the size and number of files."""
+    """Read `logging`. Docker gets the options unchanged; Podman and processes only get the size and number of files."""
     path = f"{draft.path}.logging"
     wanted = notes.keys(given, path, ("driver", "options"))
     driver = text(wanted.get("driver") or "", f"{path}.driver")

@@ -17,8 +17,8 @@ Rule = Callable[[Any, Any, Path], Any]
 
 
 def merge_files(earlier: Any, later: Any, replaced: Sequence[Path] = ()) -> Any:
-    """Return the result of two files, which stay unchanged. `replaced` are the paths at which the later one has
-    `!reset` or `!override`."""
+    """Merge two files without modifying either. `replaced` are the paths at which the later file has `!reset` or
+    `!override`."""
     return _merge_values(_without_paths(earlier, replaced), later, ())
 
 
@@ -100,7 +100,8 @@ def _merge_subnets(earlier: Any, later: Any, path: Path) -> Any:
 
 
 def _merge_unique(identify: Callable[[Any], Hashable], earlier: Any, later: Any, path: Path) -> Any:
-    """Append a list, whose entries take the place of earlier ones for the same thing."""
+    """Append the later list to the earlier one. A later entry replaces an earlier one for which `identify` returns the
+    same key."""
     if isinstance(later, dict):
         return later
     return list({identify(entry): entry for entry in (*_as_list(earlier), *_as_list(later))}.values())

@@ -76,7 +76,8 @@ class Shared:
         return _directory_of(given, f"$.volumes.{name}") or self.exact_name("volumes", name, given) or name
 
     def exact_name(self, kind: str, name: str, given: Mapping[str, Any]) -> str:
-        """Return the name of a definition outside of the stack, if it does not belong to the stack."""
+        """Return the exact name of a resource that is external or has an explicit `name`. Returns an empty string if
+        its name is derived from the stack."""
         external = given.get("external")
         stated = text(given.get("name") or "", f"$.{kind}.{name}.name")
         if external and not is_off(external):
@@ -87,7 +88,7 @@ class Shared:
 
 
 def read_mounts(service: dict[str, Any], draft: Draft, notes: Notes, shared: Shared) -> None:
-    """Read all these keys of a service."""
+    """Read all `KEYS` of a service."""
     mounts = [
         mount
         for i, volume in enumerate(items(service.get("volumes") or [], f"{draft.path}.volumes"))

@@ -37,7 +37,7 @@ def read_network(
     aliases: tuple[str, ...],
     networking: NetworkingReader,
 ) -> None:
-    """Read all these keys of a service. aliases: the names by which other services of the stack link to it."""
+    """Read all `KEYS` of a service. `aliases` are the names by which other services of the stack link to it."""
     path = draft.path
     name = draft.name.removeprefix(f"{draft.stack}_")
     if service.get("container_name"):
@@ -152,7 +152,8 @@ def read_ports(given: object, *, is_kept: bool = False) -> list[dict[str, Any]]:
 
 def _ports(given: object, path: str, draft: Draft, notes: Notes, *, is_kept: bool) -> Iterator[dict[str, Any]]:
     """Yield all ports without duplicates. Ports that only differ in the address are duplicates if one of them listens
-    on all addresses. `is_kept`: Docker publishes them, and unlike ours, its addresses stand for either IPv4 or IPv6."""
+    on all addresses. `is_kept` means that Docker publishes the ports. Unlike Raftyard, Docker binds each address for
+    either IPv4 or IPv6 only, so ports with different explicit addresses are all kept."""
     found: dict[tuple[str, int, int], list[dict[str, Any]]] = {}
     for i, port in enumerate(items(given, path)):
         at = f"{path}[{i}]"

@@ -22,7 +22,8 @@ from .values import is_off
 
 
 class Destination(NamedTuple):
-    """Where a file is deployed: its stack so far, the nodes of the host that reads it, and the nodes of other hosts."""
+    """Where a file is deployed: the current state of its stack, the nodes of the host that reads the file, and the
+    nodes of other hosts."""
 
     known: KnownStack
     here: tuple[str, ...]
@@ -41,12 +42,12 @@ class StatedNetworking(msgspec.Struct, kw_only=True):
     labelled: set[str] = set()
     """The services whose Traefik labels are domains in other stacks."""
     limited: set[str] = set()
-    """The services whose networks bind or close their ports."""
+    """The services whose ports are bound to an address, or closed, by the settings of their networks."""
 
 
 class NetworkingReader:
-    """Reads the networking of one file. Without a `destination`, the file is read by itself, as clients do. `services`
-    have the keys of each service."""
+    """Reads the networking of one file. Without a `destination`, the file is read without knowledge of the cluster, as
+    clients do. `services` maps the name of each service to its keys."""
 
     def __init__(
         self,
@@ -81,7 +82,8 @@ class NetworkingReader:
         return self._start is not None
 
     def _choose_start(self) -> TakenOver | None:
-        """Return what a takeover would request, if the stack begins with Docker's networking on this host."""
+        """If the stack should start out with Docker's networking on this host, return the settings that a takeover
+        would request. Otherwise, return None."""
         if self._destination is None:
             return None
         known, here, elsewhere = self._destination
@@ -111,7 +113,8 @@ class NetworkingReader:
         return self.is_dockers and not is_off(stated)
 
     def keeps_bridge(self, name: str) -> bool:
-        """Check whether a service is in Docker's default bridge. It is not if it needs the names of links."""
+        """Check whether a service stays in Docker's default bridge. A service that has links or is linked to does not,
+        because it needs their names to resolve."""
         keys = self._services[name]
         if (stated := self._find_ours(name, "network_mode")) is not None:
             return stated == "bridge"
@@ -138,7 +141,8 @@ class NetworkingReader:
         return served
 
     def _is_served(self, name: str, domain: Any) -> bool:
-        """Check whether labels gave the stack this address before it had a record, and it still has it."""
+        """Check whether the stack got this domain and path from labels before its networking was recorded, and still
+        serves them."""
         host, path = domain["name"], domain.get("path", "")
         if self._known.networking is None or host not in self._known.networking.older_domains:
             return False
@@ -148,7 +152,7 @@ class NetworkingReader:
         return any((route.name, route.path) == (host, path) for spec in specs for route in spec.domains)
 
     def finish_spec(self, draft: Draft) -> ServiceSpec:
-        """Make the spec that is requested from the state. Raises InvalidCall."""
+        """Build the final spec of a service, as it is submitted to the state. Raises InvalidCall."""
         name = draft.name.removeprefix(f"{self._stack}_")
         if self.is_dockers and name in self.stated.findings.proxies:
             draft.fields.pop("direct_ports", None)  # The guess would override a stored `false`.

@@ -15,7 +15,7 @@ from .extensions import explain_extension
 from .values import BOOLEANS, kind_of
 
 _FLAGS = ("disable", "enable_ipv4", "enable_ipv6", "external", "internal", "read_only", "required")
-"""Boolean keys. From a variable they get a text, and "false" must not count as set."""
+"""The boolean keys. A variable gives them a string, and "false" must not count as set."""
 _NOT_DEFAULTS = (("mem_swappiness", 0),)
 """The keys for which an empty value has a meaning. For all other keys, it is the same as omitting them."""
 
@@ -92,7 +92,7 @@ class Draft:
         part[last] = value
 
     def place(self, found: str, path: str) -> None:
-        """Report errors in this part of the spec at another place in the document."""
+        """Report errors at the path `found` of the spec as errors at `path` in the document."""
         self._places[found] = path
 
     def get(self, field: str) -> Any:
@@ -102,7 +102,8 @@ class Draft:
         return part
 
     def merge(self, more: Mapping[str, Any], key: str) -> None:
-        """Add fields directly, which take precedence."""
+        """Merge fields of the spec, given under `key`, into the draft. They override the fields that are already
+        set."""
         _merge(self.fields, more)
         self._places["$"] = f"{self.path}.{key}"
 

@@ -28,7 +28,8 @@ _ELSEWHERE = "use a separate service, and depend on it with condition: service_c
 
 
 class Step(NamedTuple):
-    """A step of `service`, as the `keys` of a service of its own. `path` is its place in the document."""
+    """A `pre_start` step of `service`. `keys` describe it as a service of its own, and `path` is its place in the
+    document."""
 
     service: str
     path: str
@@ -78,7 +79,8 @@ def read_steps(
 
 
 def _describe_job(service: Mapping[str, Any], keys: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the keys with which a step runs once, where its service may run, and gets none of its clients."""
+    """Return the keys that make a step a job: it runs once, with the placement of its service, and receives none of the
+    service's traffic."""
     job: dict[str, Any] = {"restart": "no", "healthcheck": {"disable": True}}
     if isinstance(deploy := service.get("deploy"), Mapping):
         job["deploy"] = {"placement": deploy.get("placement")}

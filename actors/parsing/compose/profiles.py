@@ -14,8 +14,8 @@ NONE_ENABLED = "every service belongs to a profile, and none is enabled"
 
 
 def apply_profiles(document: dict[str, Any], profiles: Collection[str], variables: Mapping[str, str]) -> None:
-    """Leave out the services whose profiles are not among these or, without any, in COMPOSE_PROFILES. Raises
-    InvalidCall."""
+    """Leave out the services that have profiles, none of which is enabled. The enabled ones are `profiles` or, if that
+    is empty, those in COMPOSE_PROFILES. Raises InvalidCall."""
     enabled = set(profiles) or {name.strip() for name in variables.get("COMPOSE_PROFILES", "").split(",")}
     services = document["services"]
     document["services"] = {name: service for name, service in services.items() if _is_enabled(name, service, enabled)}

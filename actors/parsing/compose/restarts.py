@@ -16,7 +16,8 @@ from .extensions import OURS
 
 
 def restart_servers(specs: Mapping[str, ServiceSpec], given: Mapping[str, Mapping[str, Any]]) -> dict[str, ServiceSpec]:
-    """Let services restart after a failure if they serve, or if others in the document need them.
+    """Give services without a restart policy `on-failure` if they expect clients, or if other services in the document
+    need them.
 
     `given` has their keys in the document. A service with `deploy` is restarted too, as in Swarm.
     """

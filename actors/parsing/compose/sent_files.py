@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
 LOCAL = "deploy the file with: raftyard stack deploy"
 MAX_CHARACTERS = 1 << 16
-"""The limit for all texts together. Reading that many takes a tenth of a second, during which the cluster does nothing
-else."""
+"""The maximum total length of all files. Reading that much takes a tenth of a second, during which the cluster does
+nothing else."""
 MAX_FILES = 20
 _JOINED_LINES = re.compile(r"services:[ \t]+[^\s{\[]")
 """A block of services that continues on the line of its key."""
@@ -37,12 +37,14 @@ class SentProject(NamedTuple):
     profiles: Sequence[str] | None = None
 
     def referenced_variables(self) -> dict[str, str]:
-        """Select the variables that a single text refers to with a dollar sign."""
+        """Return the variables that the document refers to with a dollar sign. The result is empty unless the document
+        is a single text."""
         names = set(_REFERENCE.findall(self.document)) if isinstance(self.document, str) else ()
         return {name: value for name, value in (self.variables or {}).items() if name in names}
 
     def find_defaults(self) -> tuple[tuple[str, str], ...]:
-        """List the variables that get their default here. The sender of a finished document has replaced them."""
+        """List the variables that fall back to their default, each with that default. A finished document has none,
+        because its sender has already replaced them."""
         if isinstance(self.document, Mapping) and self.variables is None and self.profiles is None:
             return ()
         return find_defaults(str(self.document), self.variables or {})
@@ -75,8 +77,8 @@ def read_project(given: Mapping[str, Any], path: str) -> SentProject:
 
 
 class SentFiles:
-    """Files as texts or decoded values. `document` is the result of merging them, with variables and profiles applied.
-    Raises InvalidCall."""
+    """Reads Compose files that were sent as text or as decoded values. `document` is the result of merging them, with
+    variables and profiles applied. Raises InvalidCall."""
 
     def __init__(self, files: Sequence[object], variables: Mapping[str, str], profiles: Sequence[str]) -> None:
         _check_size(files)
@@ -103,7 +105,8 @@ class SentFiles:
             raise self.locate_error(error) from None
 
     def locate_error(self, error: InvalidCall) -> InvalidCall:
-        """Add the line to an error. Of several files, the last one with the key is named."""
+        """Add the line number to an error. If there are several files, the error names the last one that contains the
+        key."""
         if len(self._files) == 1:
             return self._in_file(0, error)
         from ..yaml_document import find_place
@@ -160,7 +163,8 @@ def _check_size(files: Sequence[object]) -> None:
 
 
 def _resolve_document(document: Any, variables: Mapping[str, str], profiles: Sequence[str]) -> None:
-    """Apply profiles, pass variables on, and refuse what is in other files."""
+    """Apply profiles, pass variables on to `environment`, secrets and configs, and refuse keys that refer to other
+    files."""
     if isinstance(document, dict) and "include" in document:
         raise InvalidCall("$.include", "include names a file that is not here", LOCAL)
     if not isinstance(document, dict) or not isinstance(document.get("services"), dict):

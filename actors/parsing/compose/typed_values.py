@@ -13,7 +13,8 @@ from ...state.specs.service import ServiceSpec
 from .values import BOOLEANS
 
 _INTEGER = re.compile(r"[-+]?(0|[1-9]\d{0,17})", re.ASCII)
-"""A leading zero may mean an octal number, as in the mode of a file, so it is not guessed."""
+"""Matches an integer without a leading zero. A leading zero may mean an octal number, as in a file mode, so such text
+is not converted."""
 _DECIMAL = re.compile(r"[-+]?\d{0,18}\.\d{1,18}", re.ASCII)
 
 

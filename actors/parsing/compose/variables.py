@@ -18,7 +18,7 @@ MAX_DEFAULTS = 1_000
 
 
 class WrongVariable(ValueError):
-    """A required variable that is not set, or a text that only looks like one. `path` is its position."""
+    """A required variable is not set, or a variable reference is malformed. `path` is its position."""
 
     def __init__(self, path: str, message: str) -> None:
         super().__init__(f"{path}: {message}")
@@ -47,13 +47,13 @@ def find_defaults(text: str, environ: Mapping[str, str]) -> tuple[tuple[str, str
 
 
 class Replacer:
-    """Replaces the variables of files, which share the limit on what they expand to."""
+    """Replaces the variables in one or more files. One limit on the expanded size applies to all of them together."""
 
     def __init__(self, environ: Mapping[str, str], unset: dict[str, None]) -> None:
         self._environ = environ
         self._unset = unset
         self._inserted = 0
-        """The number of characters that variables stood for so far."""
+        """The total number of characters that have been substituted for variables so far."""
         self._whole = self._path = ""
         """The current text, and its position."""
 

@@ -23,8 +23,8 @@ from .pre_start import NOT_IN_STEPS
 from .written_resources import WrittenResources
 
 MOST_SERVICES = 100
-"""The most services for which a file is written. That many take a tenth of a second, during which the cluster does
-nothing else."""
+"""The maximum number of services for which a file is written. Writing that many takes a tenth of a second, during which
+the cluster does nothing else."""
 _HEAD = "# Written by Raftyard from the settings of the services.\n"
 _SAME = (
     *("image", "entrypoint", "user", "working_dir", "hostname", "container_name", "stop_signal"),
@@ -58,8 +58,8 @@ def compose_file(stack: str, specs: Mapping[str, ServiceSpec]) -> str:
 
 
 def _write_exactly(stack: str, document: Mapping[str, Any], specs: Mapping[str, ServiceSpec]) -> str:
-    """Add our fields for what the keys of Compose do not say, and return the text. The result is empty if reading it
-    would give different specs."""
+    """Add `x-raftyard` fields for whatever Compose's keys cannot express, and return the text. The result is empty if
+    reading it would give different specs."""
     names = {name.removeprefix(f"{stack}_"): name for name in specs}
     for _ in range(2):
         text = dump(_with_dollars(document))
@@ -77,7 +77,8 @@ def _write_exactly(stack: str, document: Mapping[str, Any], specs: Mapping[str, 
 
 
 def _move_steps_inside(stack: str, services: dict[str, Any], specs: Mapping[str, ServiceSpec]) -> dict[str, Any]:
-    """Return the services with the jobs of `pre_start` as their steps. Empty if there are none."""
+    """Return the services with each `pre_start` job moved into the service that it belongs to, as a step. Empty if
+    there are no such jobs."""
     steps = [name for name, spec in specs.items() if spec.pre_start_of]
     owners = {specs[name].pre_start_of for name in steps}
     if not steps or not owners <= specs.keys() - steps:

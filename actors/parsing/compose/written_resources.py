@@ -16,7 +16,7 @@ from .values import FILE_DIRECTORIES
 
 
 class WrittenResources:
-    """Collects in `top` what the keys of services need at the top level of the file."""
+    """Writes the keys with which services use resources, and collects the matching top-level definitions in `top`."""
 
     def __init__(self) -> None:
         self.top: dict[str, dict[str, Any]] = {}

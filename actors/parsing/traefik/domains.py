@@ -1,4 +1,5 @@
-"""The domains that the routers of one service give it together. No router serves what another one guards."""
+"""Combines the Traefik routers of one service into its domains. No router may serve requests that another one
+guards."""
 
 from __future__ import annotations
 
@@ -12,7 +13,8 @@ from .routers import Router
 from .rules import Place
 
 _MOST_PLACES = 3 * MOST_DOMAINS
-"""A limit, because all routers are compared with each other. Many files have two routers for each domain."""
+"""The maximum number of names and paths in the routers of a service. It is limited because all routers are compared
+with each other, and exceeds MOST_DOMAINS because many files have two routers for each domain."""
 _MOST_ROUNDS = 5
 _ADVICE = "remove the label, or write x-raftyard: {domains: […]}"
 
@@ -67,8 +69,8 @@ def _compared(routers: Sequence[Router]) -> tuple[list[Settings], list[tuple[Rou
 
 
 def _for_https(routers: Sequence[Router]) -> list[Router]:
-    """Select the routers that count for HTTPS. Every domain redirects HTTP to HTTPS anyway, so a router that only does
-    this counts just for names without another router."""
+    """Select the routers that count for HTTPS. Every domain redirects HTTP to HTTPS anyway, so a router that does
+    nothing else only counts for names that have no other router."""
     others = [router for router in routers if not router.is_for_http]
     taken = {name for router in others for name in router.names or [place.name for place in router.places] or [""]}
     for router in routers:
@@ -80,7 +82,7 @@ def _for_https(routers: Sequence[Router]) -> list[Router]:
 
 
 def _would_open(router: Router, place: Place, other: Router) -> bool:
-    """Whether a domain at this place of a router would get requests that the other one guards."""
+    """Whether a domain at this `place` of `router` would get requests that the `other` router guards."""
     if other is router or not other.guard:
         return False
     if not other.places:

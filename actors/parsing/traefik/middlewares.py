@@ -12,7 +12,7 @@ from .redirects import redirect_of
 from .rules import Place
 
 Options = Mapping[str, str]
-"""The labels of a router, service or middleware, by what follows its name, in lower case."""
+"""The labels of a router, service or middleware. Each key is the part of the label after the name, in lower case."""
 _MOST = 50
 _HARMLESS = ("compress", "buffering", "retry", "circuitbreaker", "errors", "contenttype", "headers")
 _NO_GUARDS = (*_HARMLESS, "redirectscheme", "stripprefix", "redirectregex", "ratelimit", "inflightreq")
@@ -28,7 +28,8 @@ class Middleware(NamedTuple):
 
     @property
     def is_harmless(self) -> bool:
-        """Whether a site works without it, and is as safe. Programs may trust the headers that Traefik replaces."""
+        """Whether a site works without this middleware, and is just as safe. One that replaces request headers is
+        usually not harmless, because programs may trust those headers."""
         if self.kind == "redirectregex":
             return "well-known" in self.options.get("regex", "")  # Tells calendar programs where to look.
         replaced = {key.removeprefix(_REQUEST_HEADERS) for key in self.options if key.startswith(_REQUEST_HEADERS)}
@@ -50,7 +51,7 @@ def items(text: str) -> list[str]:
 
 
 def local_name(name: str) -> str:
-    """Remove the provider from a name, if that provider is the labels themselves."""
+    """Remove the provider suffix from a name if it is `@docker` or `@swarm`, which both refer to labels."""
     return name.strip().lower().removesuffix("@docker").removesuffix("@swarm")
 
 

@@ -1,4 +1,5 @@
-"""Recognizes the usual forms of `redirectregex`. The expression is never run, because it could take any time."""
+"""Recognizes the usual forms of `redirectregex`. The expression is never run, because it could take arbitrarily
+long."""
 
 from __future__ import annotations
 

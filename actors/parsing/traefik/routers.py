@@ -1,4 +1,8 @@
-"""The routers in the labels of a stack. As in Traefik, they can use the middlewares and services of other services."""
+"""Reads the Traefik routers in the labels of a stack.
+
+As in Traefik, a router can use middlewares and Traefik services that are defined in the labels of the stack's other
+services.
+"""
 
 from __future__ import annotations
 
@@ -31,20 +35,20 @@ _ENCRYPTED = re.compile("https|(?<!in)secure|ssl|tls|443")
 _PORT, _SCHEME, _STICKY = "loadbalancer.server.port", "loadbalancer.server.scheme", "loadbalancer.sticky"
 _PROTOCOLS = {"http": "http", "https": "https", "h2c": "grpc"}
 _AS_ALWAYS = ("loadbalancer.passhostheader", f"{_STICKY}.cookie.secure", f"{_STICKY}.cookie.httponly")
-"""Options that are always true here."""
+"""Options that are always on in Raftyard, so setting them to true changes nothing."""
 
 
 class Router(NamedTuple):
     """What Traefik would do with the requests that match a rule."""
 
     label: str
-    """What its labels begin with."""
+    """The common prefix of the router's labels."""
     owner: str
     """The service that has these labels."""
     service: str
     """The service that answers."""
     places: tuple[Place, ...]
-    """Empty if its rule is not understood."""
+    """The domains and paths that the router's rule matches. Empty if the rule is not understood."""
     names: tuple[str, ...]
     """The domains to which its rule is limited. Empty if it has no such limit."""
     priority: int
@@ -64,7 +68,7 @@ class _Defined(NamedTuple):
 
     middlewares: dict[str, Options]
     services: dict[str, dict[str, Options]]
-    """By the service of the stack that has the labels."""
+    """The Traefik services, grouped by the service of the stack whose labels define them."""
     owners: dict[str, str]
     """For each Traefik service, the service of the stack that has its labels."""
 

@@ -33,7 +33,7 @@ class Place(NamedTuple):
 
 
 class _Unknown(Exception):
-    """The rule says more than a domain can."""
+    """The rule matches on something that a domain cannot express."""
 
 
 def places_of(rule: str) -> tuple[Place, ...] | None:

@@ -33,13 +33,14 @@ class Routes:
         return routes
 
     def find_serving(self, address: Domain) -> Domain | None:
-        """Find the route that answers at the name and path of this one."""
+        """Find the route that answers at the name and path of `address`."""
         candidates = [*self._by_name.get(address.name, ()), *self._by_name.get(wildcard_of(address.name), ())]
         return find_route(candidates, address.name, address.path)
 
 
 def compare_domains(old: Former, successors_routes: Sequence[Domain], after: Routes) -> Iterator[Danger]:
-    """Check what serves each address of a service from now on. If nothing does, its successor's routes replace it."""
+    """List the dangers to the domains of a service: domains that are removed, and guards that are lost. If nothing
+    serves an address after the change, it is compared with the routes of the service's successor."""
     for route in old.spec.domains:
         address, serving = f"{route.name}{route.path}", after.find_serving(route)
         if serving is None or (serving.name, serving.path) != (route.name, route.path):
@@ -109,7 +110,8 @@ def _compare_networks(sides: Sides, before: Specs, after: Specs) -> Iterator[Dan
 
 
 def _list_new_domains(before: Specs, after: Specs) -> Iterator[Danger]:
-    """List the addresses without a guard at which nothing answers now. A site that only moves is public already."""
+    """List the unguarded addresses that the change opens, where nothing answers now. A site that only moves to another
+    address is left out, because it is already public."""
     served = Routes(before.values())
     for name, spec in after.items():
         addresses = {(route.name, route.path) for route in spec.domains}

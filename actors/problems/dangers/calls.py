@@ -17,7 +17,7 @@ from .proposals import propose_service
 
 
 def list_call_dangers(state: ClusterState, requests: Iterable[ServiceRequest]) -> list[Danger]:
-    """List the dangers of a call that has yet to be executed."""
+    """List the dangers of a call that has not been executed yet."""
     dangers = []
     for request in requests:
         service = state.service_table().find(request.name)
@@ -28,8 +28,8 @@ def list_call_dangers(state: ClusterState, requests: Iterable[ServiceRequest]) -
 
 
 def list_stored_call_dangers(state: ClusterState, call: CallRecord) -> list[Danger]:
-    """List the dangers of a call in the log. Once it is executed, the numbers from before it are unknown, so this only
-    lists the data that it has left with several writers."""
+    """List the dangers of a call in the log. Once the call has been executed, the previous replica counts are unknown,
+    so this only lists the data that now has several writers."""
     if call.executed_index is None:
         return list_call_dangers(state, call.services)
     dangers: list[Danger] = []

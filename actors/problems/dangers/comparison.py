@@ -57,7 +57,8 @@ def _compare_sides(sides: Sides) -> Iterator[Danger]:
 
 
 def _compare_with_old_release(sides: Sides, old: Former) -> Iterator[Danger]:
-    """Data may have outgrown an old release in ways that we cannot see, so any change of its handling counts."""
+    """List the additional dangers of rolling a service with data back to a numbered release. The data may have outgrown
+    that release in ways that we cannot see, so any change to the image, volumes or backups counts."""
     owner, restored = sides.owner_of(old), sides.after.get(old.name)
     specs = [old.spec] if restored is None else [old.spec, restored]
     if not any(spec.backups or describe_data(spec, owner).outlives_replica for spec in specs):

@@ -1,11 +1,11 @@
 """Decides who is asked before a dangerous change. This is the only such rule.
 
 - Terminals and the dashboard ask about every danger, because somebody is there to answer.
-- Without them, what the user has written continues, and the answer lists its dangers.
+- Without them, a change that the user has written goes ahead, and the answer lists its dangers.
 - A rollback is our choice, not the user's. So the server refuses it without `confirm` if it could cost data, or open
   access. A return to a numbered release may go back a long way, and is refused for more reasons.
 
-Automatic rollbacks are not concerned: `scheduling/replacement.py` only allows them where they are safe, or asked for.
+Automatic rollbacks are not affected: `scheduling/replacement.py` only allows them where they are safe, or asked for.
 """
 
 from __future__ import annotations

@@ -13,10 +13,10 @@ from ...state.specs.texts import texts_of
 from .sides import Former, Sides
 
 Credentials = dict[tuple[str, ...], list[str]]
-"""By the key of their text, which begins with its field."""
+"""The credentials of a spec, by the key of the text that contains them. A key begins with the name of the field."""
 
 _NO_GUARDS = ("backups", "domains", "healthcheck", "logging", "volumes", "engine_options")
-"""Removing a credential from these fields lets nobody in, or is a danger of its own."""
+"""The fields from which removing a credential either lets nobody in, or is reported as a separate danger."""
 _select_fields = attrgetter(
     *_NO_GUARDS, "env", "labels", "container_labels", "command", "entrypoint", "configs", "secrets"
 )
@@ -50,7 +50,8 @@ def _is_guard(key: tuple[str, ...]) -> bool:
 
 
 def list_default_credentials(sides: Sides) -> Iterator[Danger]:
-    """List the credentials that had a value of their own, and get a default from the file, also after `down`."""
+    """List the credentials that had an explicit value, and would now fall back to a default in the file. This includes
+    services that return after `down`."""
     defaults = sides.proposal.defaults
     if not defaults:
         return

@@ -126,7 +126,7 @@ class DataComparison:
         return old.danger("starts-empty", f"{service} {starts} empty at {target}: {replaces}.")
 
     def _compare_replicas(self) -> Iterator[Danger]:
-        """Anonymous volumes belong to a slot, and end with it."""
+        """Report the data that scaling down deletes. Anonymous volumes belong to a slot, and are deleted with it."""
         sides, old = self._sides, self._old
         replicas = sides.after[old.name].replicas
         lost = old.spec.replicas - replicas
@@ -142,7 +142,7 @@ class DataComparison:
             yield old.danger("data-deleted", sentence) | {"is_deleted": True}
 
     def _compare_copies(self) -> Iterator[Danger]:
-        """Volumes enter and leave a pool while their replicas are stopped."""
+        """Report volumes that enter or leave the stack's pool. Their replicas are stopped while that happens."""
         sides, old = self._sides, self._old
         spec, pool = sides.after[old.name], sides.state.volume_table().pools.get(sides.stack)
         if pool is None and spec.copies == 1:

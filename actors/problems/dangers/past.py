@@ -16,7 +16,7 @@ class Past:
 
     def __init__(self, state: ClusterState, stack: str, service: str) -> None:
         self._timeline: Timeline | None = None
-        """Adds what the replicas show now. A removed service outside of stacks has none."""
+        """The releases together with what the replicas show now. None for a removed service outside of stacks."""
         if stack:
             self._timeline = state.read_releases(stack)
         elif state.service_table().find(service) is not None:

@@ -37,7 +37,7 @@ def _is_returning_job(sides: Sides, name: str, spec: ServiceSpec) -> bool:
 
 
 def _find_newer_writer(sides: Sides, name: str, spec: ServiceSpec) -> Version | None:
-    """Find a newer image that has used the data of a service since its proposed image last did."""
+    """Find a version with a newer image that has used the service's data since the proposed image last used it."""
     proposal, old = sides.proposal, sides.before.get(name)
     if not spec.image:
         return None
@@ -68,7 +68,8 @@ def _find_newer_writer(sides: Sides, name: str, spec: ServiceSpec) -> Version | 
 
 
 def _list_writers(sides: Sides, name: str, spec: ServiceSpec) -> list[tuple[str, Version]]:
-    """List the started versions of a service, also those under what may have been its other names, oldest first."""
+    """List the started versions of a service, oldest first, including those of services that may be the same one under
+    another name."""
     writers = [(name, version) for version in sides.past.list_started(name)]
     for other in sides.past.list_names():
         if other in sides.after:
@@ -116,7 +117,8 @@ def _is_same_image(first: Version, second: Version) -> bool:
 
 
 def _name_build(spec: ServiceSpec) -> tuple[str, int]:
-    """Builds have the same name, and differ in `force_update`."""
+    """Return what identifies a build. All builds of a service have the same image name, and differ in
+    `force_update`."""
     return spec.image, spec.force_update
 
 

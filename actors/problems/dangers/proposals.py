@@ -15,7 +15,7 @@ from ...state.values.releases import REMOVED
 
 
 class Proposal(msgspec.Struct, frozen=True, kw_only=True):
-    """A change that has yet to be made. Services that are neither in `specs` nor in `removes` stay as they are."""
+    """A change that has not been made yet. Services that are neither in `specs` nor in `removes` stay as they are."""
 
     stack: str
     service: str = ""

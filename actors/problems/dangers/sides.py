@@ -65,7 +65,8 @@ class Sides:
         return Past(self.state, self.stack, self.proposal.service)
 
     def list_changed(self) -> Iterator[Former]:
-        """List the services that are changed or removed. One that returns counts as it was last."""
+        """List the services that are changed or removed. A removed service that the change brings back is listed with
+        its last version."""
         proposal = self.proposal
         for name, old in self.before.items():
             if name in proposal.specs or name in proposal.removes:
@@ -120,7 +121,8 @@ class Sides:
 
 
 def _is_related(old: ServiceSpec, new: ServiceSpec) -> bool:
-    """Check whether two services with the same image do the same: by their commands, or by a place of their data."""
+    """Check whether two services with the same image do the same work, judging by equal commands or by a common mount
+    point for their data."""
     targets = {mount.target.rstrip("/") for mount in written_mounts(old)}
     return old.command == new.command or any(mount.target.rstrip("/") in targets for mount in new.volumes)
 

@@ -1,7 +1,7 @@
 """Finds replicas that fail on paths that their siblings answer, on whichever hosts these run.
 
-A path that fails everywhere is a fault of the program or of its database, which a new replica would not repair. Neither
-would it if only the replicas of another version answer.
+A path that fails everywhere is a fault of the program or of its database, which a new replica would not repair. The
+same holds if only the replicas of another version answer.
 """
 
 from __future__ import annotations
