@@ -22,8 +22,8 @@ class SimulatedDaemon:
         self._frozen_clock = self._asked_s = None
 
     def freeze(self, clock: Callable[[], float]) -> None:
-        """Stop the process. It is killed once a question has waited for as long as a real one would. `clock` returns
-        the virtual time in seconds."""
+        """Freeze the process. It is killed once a request has waited as long as it would for a real daemon. `clock`
+        returns the virtual time in seconds."""
         self._frozen_clock = clock
 
     def thaw(self) -> None:
@@ -35,7 +35,8 @@ class SimulatedDaemon:
         return self._frozen_clock is not None
 
     def _find_fault(self) -> str:
-        """Return why a question gets no answer, or nothing. Virtual time cannot block, so the owner asks again."""
+        """Return why a request gets no answer, or an empty string if it gets one. Nothing can block in virtual time, so
+        the owner has to ask again."""
         if self._frozen_clock is not None:
             now_s = self._frozen_clock()
             if self._asked_s is None:

@@ -18,7 +18,8 @@ from .term import Term
 
 MAX_RUNS = 3_000
 RUNS_PER_NODE = 100
-"""The maximum number of runs of tasks to send at once, and the cost of each node in addition, in the same unit."""
+"""The limit for one step of sending assignments, counted in runs of tasks, and how many runs each node counts for on
+top of its own."""
 
 
 class Assigner(Controller):

@@ -21,7 +21,8 @@ AGAIN_MS = 600_000
 
 
 def pause_between_backups(backups: ClusterBackups | None) -> tuple[int, int] | None:
-    """Return from when and until when no backup is due. An earlier time means that the clock was wrong."""
+    """Return the start and the end of the period in which no backup is due. A time before its start means that the
+    clock was wrong."""
     due_ms = None if backups is None else due_after(backups.settings, backups.tried_ms)
     if backups is None or due_ms is None:
         return None
@@ -29,7 +30,8 @@ def pause_between_backups(backups: ClusterBackups | None) -> tuple[int, int] | N
 
 
 def cluster_backup_problems(state: ClusterState, wall_ms: int) -> Iterator[ProblemView]:
-    """Find out whether the state would survive the loss of all hosts, if its volumes would."""
+    """Report the problems of the cluster's own backup, such as that its volumes would survive the loss of all hosts,
+    but its state would not."""
     backups = state.cluster_backups()
     if state.is_trial():
         yield problem("trial")

@@ -26,10 +26,12 @@ class Controller:
         self.leader = term.leader
 
     def tick(self) -> None:
-        """Do what depends on time. Called every 100 ms, and at rest at each deadline and every second or two."""
+        """Do the work that depends on time. This is called every 100 ms. At rest, it is only called at each deadline,
+        and every second or two."""
 
     def next_deadline_ns(self) -> int | None:
-        """Return when the next tick is needed, on the leader's clock. None if one in two seconds is enough."""
+        """Return when the next tick is needed, on the leader's clock. Return None if a tick every two seconds is
+        enough."""
         return None
 
     def on_report(self, report: Report) -> None:
@@ -39,7 +41,7 @@ class Controller:
         """Catch up with the state."""
 
     def due_commands(self) -> Sequence[Command]:
-        """Return what the log should say next. Not called while a proposal is in progress."""
+        """Return the commands to propose next. This is not called while a proposal is in progress."""
         return ()
 
     def end_round(self) -> None:

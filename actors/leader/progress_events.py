@@ -9,7 +9,8 @@ from .term import Term
 
 EVERY_NS = NS_PER_S
 MAX_REASONS = 20
-"""Determining a reason examines all nodes. Further services are reported a second later."""
+"""How many waiting services are reported at once, because determining each reason examines all nodes. Further services
+are reported a second later."""
 
 
 class ProgressEvents(Controller):

@@ -161,8 +161,8 @@ def _check_strength(certificate: x509.Certificate, which: str) -> None:
 
 
 def _check_with_openssl(pem: str) -> None:
-    """Check that OpenSSL, which HAProxy also uses, loads the certificate. It only reads files, but the key must not
-    reach a disk."""
+    """Check that OpenSSL, which HAProxy also uses, can load the certificate. OpenSSL only reads files, and the key must
+    not reach a disk, so an in-memory file is used."""
     if not hasattr(os, "memfd_create"):
         return
     try:

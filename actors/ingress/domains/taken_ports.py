@@ -1,7 +1,7 @@
-"""Leaves the ports for HTTP and HTTPS to another proxy that has them, also while that proxy is not running.
+"""Leaves the ports for HTTP and HTTPS to another proxy that owns them, even while that proxy is not running.
 
-Services are known from the log, so their claim ends soon after it has left their spec. Of another program, only its
-listener is ever seen, so its claim lasts until an administrator ends it.
+If the proxy is a service, the log shows its claim, which ends soon after the ports are removed from its spec. Any other
+program is only ever seen as a listener, so its claim lasts until an administrator ends it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from .haproxy_config import WebAddresses
 FREE_S = 120.0
 """For how long a stack keeps the ports after it was removed, as between `down` and `up`."""
 _HELD_S = 9.0
-"""After this time, a listener is the owner even if no domain needs the ports."""
+"""How long another program must listen before it is recorded as the owner, even if no domain needs the ports."""
 Claims = Mapping[str, tuple[PortClaim, ...]]
 Sites = Mapping[str, tuple[Site, ...]]
 """The sites of each cluster. The claims are by cluster, too."""
@@ -31,16 +31,17 @@ _ALL_ADDRESSES = ("", "0.0.0.0", "::")
 
 
 class PortOwner(msgspec.Struct, frozen=True, kw_only=True):
-    """Who has a port of the web server. `problem` is why domains are not served, and what to do after a semicolon."""
+    """The other owner of one of the web server's ports. `problem` says why domains are not served, followed by a
+    semicolon and advice."""
 
     port: int
     problem: str
     cluster: str = ""
     stack: str = ""
-    """The cluster and the stack of the service. A service without a stack has its own name there. Both are empty for
-    another program."""
+    """The cluster and the stack of the owning service. For a service without a stack, `stack` is the service's name.
+    Both are empty if the owner is another program."""
     is_away: bool = False
-    """Whether it is only remembered, and nothing listens now."""
+    """Whether the owner is only remembered, and nothing listens at the moment."""
 
 
 def find_claimant(claims: Claims, ports: Collection[int], address: str, published_at: str) -> PortOwner | None:
@@ -85,8 +86,8 @@ class TakenPorts:
     def find_owner(
         self, now_s: float, claimant: PortOwner | None, sites: Sites, proxy_ports: Collection[int], *, is_idle: bool
     ) -> PortOwner | None:
-        """Find and record who has the ports, while the web server does not run. `claimant` is the service that
-        publishes one. While `is_idle`, nothing depends on the answer."""
+        """Find and record who owns the ports while the web server is not running. `claimant` is the service that
+        publishes one of them, if any. `is_idle` means that nothing depends on the answer yet."""
         taken = self._find_taken()
         taken_since_s = self._taken_since_s
         self._taken_since_s = None
@@ -150,7 +151,8 @@ def closed_addresses(addresses: WebAddresses) -> list[str]:
 
 
 def _bind_error(host: str, port: int) -> int | None:
-    """Return EADDRINUSE if there is a listener. This socket never listens, so it keeps no proxy from starting."""
+    """Try to bind an address, and return the error number, or None on success. EADDRINUSE means that there is a
+    listener. The probe never listens, so it cannot keep a proxy from starting."""
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
         allow_quick_restart(probe)
         if ":" in host:

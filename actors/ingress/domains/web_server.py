@@ -28,7 +28,7 @@ class Route(msgspec.Struct, frozen=True, kw_only=True, order=True):
     is_strict: bool = False
     """Whether requests must be spelled so that no replica can mistake them for requests to another route."""
     owner: str = ""
-    """Its service, as `requests/haproxy_log.py` encodes it for the request log."""
+    """The route's service, as `requests/haproxy_log.py` encodes it for the request log."""
 
 
 class WebServerAway(Exception):
@@ -62,7 +62,8 @@ class WebServer(Protocol):
         ...
 
     def readiness(self) -> Readiness:
-        """Return what the health URL was last told, also before a restart of this program. Cheap."""
+        """Return the health URL's last configured answer, even if it was set before a restart of this program. This
+        call is cheap."""
         ...
 
     def set_readiness(self, readiness: Readiness) -> None:
@@ -78,7 +79,8 @@ class WebServer(Protocol):
         ...
 
     def close(self) -> None:
-        """Let go of the web server, because this program is ending. It keeps running, unless nothing is stored."""
+        """Detach from the web server, because this program is ending. It keeps running, unless there is no data
+        directory."""
         ...
 
 

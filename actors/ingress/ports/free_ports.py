@@ -1,4 +1,4 @@
-"""Published ports without a fixed number have the same one on all hosts.
+"""Gives a published port without a fixed number the same number on all hosts.
 
 The first host with replicas chooses it, and the others follow. Hosts that choose at the same time try the same number
 first. If one of them had to take another one, the number that most hosts use wins. In a tie, the highest number wins,

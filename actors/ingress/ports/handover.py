@@ -1,4 +1,4 @@
-"""Keeps the ports of a proxy open while another one replaces it, if its version cannot send them itself.
+"""Keeps a proxy's ports open while a new proxy replaces it, if the old version cannot hand its sockets over itself.
 
 Linux 5.6 and later let a process copy the sockets of another one that it may debug. Clients then wait in the queues of
 these sockets for the new proxy. Otherwise, the ports are opened again as soon as the old proxy has closed them, and
@@ -35,7 +35,8 @@ _WITHOUT_NEW_CLIENTS = (
 
 
 def take_listeners(pid: int, end: Callable[[], object]) -> list[socket.socket]:
-    """Copy the sockets of a proxy that cannot send them. `end` makes it close its own."""
+    """Copy the listening sockets of a proxy that cannot hand them over. `end` is then called to make the proxy close
+    its own copies."""
     sockets = _copy_listeners(pid)
     with ExitStack() as stack:
         for listener in sockets:

@@ -12,8 +12,9 @@ from .free_ports import agreed_numbers
 from .proxy_interface import PortKey, ProxyState, PublishedPort, ServiceRanks, port_key
 
 SILENT_S = 5.0
-"""A host that has not reported for this long may have failed, or only lacks its server. It keeps its clients, because
-the proxy finds out which it is. But its services may have been removed meanwhile."""
+"""How long a host may go without reporting before it counts as silent. It may have failed, or only its server may be
+down. Clients are still forwarded to it, because the proxy finds out which is the case. However, its services may have
+been removed in the meantime."""
 FORGET_S = 330.0
 """After this time, a silent host's replicas have been replaced even if they answer, see `leader/nodes/status.py`."""
 
@@ -21,7 +22,8 @@ FORGET_S = 330.0
 def offer_of(
     reply_to: str, ports: tuple[PublishedPort, ...], state: ProxyState, outdated: Collection[str] = ()
 ) -> OfferPorts:
-    """Return what a host tells the others about its own ports. It cannot follow the logs of the `outdated` clusters."""
+    """Build the offer that tells other hosts about this host's ports. `outdated` are the clusters whose logs this host
+    cannot follow."""
     numbers = {port_key(status): status.number for status in state.ports if not status.port.published}
     offered = [
         OfferedPort(
@@ -46,7 +48,8 @@ class PortsElsewhere:
     def __init__(self) -> None:
         self._heard: dict[str, tuple[int, OfferPorts]] = {}
         self._superseded: dict[str, set[PortKey]] = {}
-        """The ports of each silent host that other hosts have served since. They close when these hosts close them."""
+        """For each silent host, its ports that other hosts have served since it fell silent. These ports close when the
+        other hosts close them."""
         self._removed_clusters: set[str] = set()
 
     def forget_cluster(self, cluster: str) -> None:
@@ -85,10 +88,9 @@ class PortsElsewhere:
         service_ranks: ServiceRanks,
     ) -> tuple[PublishedPort, ...]:
         """Return all ports to listen on: first the ports with replicas on this host, then the ports of the other
-        `hosts`. Each lists the other hosts that have healthy replicas. `own` is what this host reports. Ports without a
-        fixed number wait for the one that their hosts choose. Only the highest rank of a service serves it, even if no
-        host offers that.
-        """
+        `hosts`. Each port lists the other hosts that have healthy replicas. `own` is this host's offer. A port without
+        a fixed number is left out until its hosts have chosen a number. Only replicas with a service's highest rank
+        serve it, even if no host offers that rank."""
         offers = self.offers(hosts, now_ns)
         silent = [host for host in offers if now_ns - self._heard[host][0] > ns_from_s(SILENT_S)]
         awake = _ports_of(own, *[offer for host, offer in offers.items() if host not in silent])

@@ -50,7 +50,7 @@ class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
     elsewhere: tuple[Gate, ...] = ()
     """Other hosts with such replicas, which get the clients while none answers here."""
     number: int = 0
-    """For a port without a fixed number: the one that it has on other hosts. 0: choose one."""
+    """For a port without a fixed number, the number that it has on other hosts, or 0 if the proxy should choose one."""
     rank: str = ""
     """The rank of the replicas that serve it, see `Routing.ranks` and `Routing.service_ranks`."""
     versions: tuple[tuple[Backend, int, int], ...] = ()
@@ -82,7 +82,7 @@ class ProxyState(msgspec.Struct, frozen=True, kw_only=True):
     leaving: tuple[Backend, ...] = ()
     gate: Gate | None = None
     pulse: int = 0
-    """The port on loopback at which it shows that it works, if it has one."""
+    """The loopback port at which the proxy shows that it works, if it has one."""
 
 
 class ProxyAway(Exception):
@@ -105,13 +105,13 @@ class Proxy(Protocol):
     report_fault: Callable[[str], None]
     """Set by the owner, and called repeatedly while a method waits for a proxy that does not answer."""
     cipher_fault: str
-    """Why it forwards datagrams without AES-SIV. Empty if it does not."""
+    """Why the proxy forwards datagrams without AES-SIV, or an empty string if there is no such fault."""
     routes: dict[str, str]
     """Set by the owner: the IP addresses to use in place of the gates' own, both for connecting and for listening."""
 
     def admit(self, host: str, port: int, hosts: tuple[str, ...]) -> None:
-        """From the next `serve` on, accept clients that these other hosts forward, at this address of this host. Port
-        0, or one that is taken: any free one. Hosts that are no longer listed are refused."""
+        """From the next `serve` on, accept the clients that `hosts` forward to this address of this host. If `port` is
+        0 or taken, any free port is used. Hosts that are no longer listed are refused."""
         ...
 
     def recall(self) -> str | None:
@@ -137,8 +137,8 @@ class Proxy(Protocol):
         ...
 
     def close(self) -> None:
-        """Let go of the proxy, because this program is ending. It keeps running, unless nothing is stored and so
-        nothing could find it again."""
+        """Detach from the proxy, because this program is ending. It keeps running, unless there is no data directory
+        through which it could be found again."""
         ...
 
 

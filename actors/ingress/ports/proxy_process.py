@@ -61,14 +61,15 @@ class _Memo(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ProxyProcess:
-    """The `Proxy` of this machine. data: the data directory, or None if nothing is stored. host: the address for
-    ports that specify none."""
+    """The `Proxy` of this machine. `data` is the data directory, or None if nothing is stored. `host` is the address
+    for ports that specify none."""
 
     def __init__(self, data: Path | None, host: str = "127.0.0.1") -> None:
         self._folder = None if data is None else DaemonFolder(data.resolve() / _FOLDER)
         self._host = host
         self.gateway: Callable[[], str] = str
-        """Where containers reach this machine (`host-gateway`), if they cannot at `host`. Empty: nowhere."""
+        """Returns the address at which containers reach this machine (`host-gateway`) if they cannot use `host`, or an
+        empty string if there is none."""
         self.report_fault: Callable[[str], None] = lambda fault: None
         self.routes: dict[str, str] = {}
         self._process: subprocess.Popen[bytes] | None = None
@@ -77,7 +78,7 @@ class ProxyProcess:
         self._ports: tuple[PublishedPort, ...] = ()
         self._statuses: tuple[PortStatus, ...] = ()
         self._is_complete = False
-        """Whether these are all ports, without any that were opened before a restart of this program."""
+        """Whether `_ports` is complete, so that no other port remains open from before a restart of this program."""
         self._wanted_gate: Gate | None = None
         self._private_key = ""
         """The private key of the gate's certificate."""
@@ -91,7 +92,8 @@ class ProxyProcess:
         self._numbers = _Numbers(None if self._folder is None else self._folder.path / "ports.json")
 
     def admit(self, host: str, port: int, hosts: tuple[str, ...]) -> None:
-        """See Proxy.admit. A new key excludes the hosts that know the previous one."""
+        """See Proxy.admit. When a host is removed, the gate gets a new key, which locks out the hosts that only know
+        the previous one."""
         if self._wanted_gate is None or not set(self._admitted) <= set(hosts):
             key = secrets.token_hex(16)
         else:
@@ -104,7 +106,8 @@ class ProxyProcess:
         self._admitted = hosts
 
     def recall(self) -> str | None:
-        """See Proxy.recall. The key stays too, because hosts whose server is down would not learn a new one."""
+        """See Proxy.recall. The gate's key is restored too, because hosts whose server is down would not learn a new
+        one."""
         if not self._reach(may_start=False):
             return None
         try:
@@ -265,8 +268,8 @@ class ProxyProcess:
         ]
 
     def _for_other_hosts(self, ports: Iterable[PublishedPort]) -> list[dict[str, Any]]:
-        """Request the withheld ports, each at a free number. Hosts do not hand a port over at the same instant, so the
-        gate has to know both of its services."""
+        """Build the requests for the withheld ports, each at a free number. Hosts do not all hand a port over at the
+        same instant, so the gate has to know both the old and the new service."""
         withheld = [port for port in ports if port.is_withheld and self._admitted]
         return [self._question(port) | {"hosts": ("127.0.0.1",), "port": 0, "preferred": 0} for port in withheld]
 
@@ -339,7 +342,8 @@ class ProxyProcess:
         return is_earlier or bool(self._admitted and not self._encrypts())
 
     def _renew(self) -> str:
-        """Replace a proxy whose Python or libraries were updated. Returns why it has to stay. Raises ProxyAway."""
+        """Replace a proxy whose Python or libraries were updated. Returns why that is not possible, or an empty string.
+        Raises ProxyAway."""
         try:
             subprocess.run(_command(_LOAD), capture_output=True, timeout=START_S, check=True)
         except (OSError, subprocess.SubprocessError):

@@ -72,7 +72,8 @@ _RETRY_S = 2.0
 _OFFER_S, _RESTING_OFFER_S = 1.0, 2.0
 """How often an offer is repeated: soon after any change, and at rest. Other hosts must hear it within SILENT_S."""
 _RESTS_S, _RESTING_CHECK_S = 10.0, 2.0
-"""While the proxy has no clients, polls are rarer and only read its counts, for this long."""
+"""How long a rest lasts, and the interval between polls during it. While the proxy has no clients, polls are less
+frequent, and only read its counts."""
 _HEARD_S = 5.0
 """After a start, ports that were open before are kept for this time, or until all other hosts have reported theirs."""
 _OUTDATED_S = 10.0
@@ -111,7 +112,7 @@ class PortsServed(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ReplicasOutdated(Message, frozen=True, kw_only=True, gc=False):
-    """From the Host, after each failed start of a node: it cannot follow the log of this cluster, so other hosts may
+    """Sent by the Host after each failed start of a node. This host cannot follow the cluster's log, so other hosts may
     have a newer release."""
 
     cluster: str
@@ -124,19 +125,20 @@ class ClusterRemoved(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _Tell(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: send the latest message to the proxy."""
+    """Sent by the PortPublisher to itself to pass the latest ports to the proxy."""
 
 
 class _Poll(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: ask the proxy for its state."""
+    """Sent by the PortPublisher to itself when it is time to ask the proxy for its state."""
 
 
 class _Offer(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: tell the other hosts about the ports here."""
+    """Sent by the PortPublisher to itself when it is time to tell the other hosts about this host's ports."""
 
 
 class _Notes(msgspec.Struct, frozen=True, kw_only=True):
-    """Left with the proxy, so that the next start continues from here until engines and other hosts have reported."""
+    """State that is stored in the proxy. After a restart, the PortPublisher uses it until the engines and the other
+    hosts have reported."""
 
     own: tuple[PublishedPort, ...] = ()
     offers: dict[str, OfferPorts] = {}
@@ -153,7 +155,7 @@ class _Sender:
 
 class PortPublisher(Actor):
     """The published ports of one process. `engines` are the names of all actors that will send `ServePorts`. Ports that
-    an earlier start of the program left open are closed once each of them knows its own."""
+    an earlier start of the program left open are closed once every engine has reported its complete list."""
 
     dedicated_thread = True
 
@@ -178,7 +180,7 @@ class PortPublisher(Actor):
         self._sampled_s = self._judged_s = -_SAMPLE_S
         self._rests_until_ns = 0
         self._changed_s = 0.0
-        """When the proxy was last told something, or another host was not connected."""
+        """The last time that the proxy was updated, or that another host was seen to be disconnected."""
         self._own_before: tuple[PublishedPort, ...] = ()
         """The ports of this host before a restart."""
         self._withheld_before: tuple[PortKey, ...] = ()
@@ -215,7 +217,7 @@ class PortPublisher(Actor):
         self._proxy.close()
 
     def on_failure(self, kind: Any, error: Any, trace: Any) -> None:
-        """Let go of the proxy, so that this actor finds it unchanged after its restart."""
+        """Detach from the proxy, so that this actor finds it unchanged after its restart."""
         self._proxy.close()
 
     def on_receive(self, message: Any) -> None:
@@ -374,7 +376,8 @@ class PortPublisher(Actor):
         self.context.send(question.reply_to, NodeAnswer(ref=question.ref, node=question.host, value=samples))
 
     def _judge_ports(self) -> None:
-        """Find out what clients have got. Without ports, there is no further poll."""
+        """Evaluate the responses that clients have received. This happens at intervals, or at once if no ports are
+        left, because no further poll follows then."""
         now_s = self.context.now()
         if now_s < self._judged_s + _SAMPLE_S and self._state.ports:
             return
@@ -457,15 +460,16 @@ def _others(table: HostTable, *, is_neighbor: bool) -> tuple[str, ...]:
 
 
 def _gate(table: HostTable) -> tuple[str, int]:
-    """Return where to accept clients from other hosts: one below the port for messages. Hosts that share an address
-    use free ports, because that one may belong to another of them."""
+    """Return the address at which to accept clients from other hosts. Its port is one below the port for messages.
+    Hosts that share an IP address use free ports instead, because that port may belong to another of them."""
     assert table.own is not None, "only such tables are sent"
     host, port = split(table.own.address)
     return host, 0 if _others(table, is_neighbor=True) else gate_port(port)
 
 
 def _routes(table: HostTable) -> dict[str, str]:
-    """See `Proxy.routes`. A gate has one socket, so a host with several addresses listens at all."""
+    """Return the value for `Proxy.routes`. A gate has only one socket, so a host with several addresses listens on all
+    interfaces."""
     routes = {split(host)[0]: ip for host, ip in table.routes.detours.items()}
     if table.routes.also_listens_at:
         own, _ = _gate(table)

@@ -17,7 +17,7 @@ MAX_PATHS = 64
 REPORT_S = 5.0
 """How long a report stays the same, because each change is sent to the engines."""
 LASTS_S = 5.0
-"""Failures within a shorter time may be a stray burst."""
+"""How long failures must last to count. Anything shorter may be a stray burst."""
 RECOVERS_S = 10.0
 """Failures no longer count once their path has been answered for this long."""
 _Replica = tuple[PortKey, str, int]

@@ -1,4 +1,5 @@
-"""Remembers what the visitors of each port and version got on this host, for `rollouts/request_failures.py`."""
+"""Records the responses that visitors received on this host, by port and version, for
+`rollouts/request_failures.py`."""
 
 from __future__ import annotations
 
@@ -40,11 +41,11 @@ class FailingPort(Message, frozen=True, kw_only=True, gc=False):
 
 
 class ClientReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """What clients get. Services are named with their clusters."""
+    """A summary of the responses that clients receive. Each service is identified by its cluster and its name."""
 
     failing: tuple[FailingPort, ...] = ()
     refusing: tuple[tuple[str, str], ...] = ()
-    """The services with a replica that has just not accepted a connection."""
+    """The services with a replica that has refused a connection since the last report."""
     visits: tuple[tuple[str, str, int], ...] = ()
     """Roughly how many requests the replicas of each service got here in the last minute."""
     replicas: tuple[ReplicaPaths, ...] = ()
@@ -59,7 +60,7 @@ class _Totals(NamedTuple):
 
 
 class RequestSamples:
-    """Attributes the proxy's counts by address to versions."""
+    """Collects samples by version from the proxy's counts, which are by replica address."""
 
     def __init__(self) -> None:
         self._serving: dict[_Replica, Version] = {}
@@ -77,7 +78,8 @@ class RequestSamples:
         """Whether anything was counted since the last report."""
 
     def reuses_address(self, ports: Iterable[PublishedPort]) -> bool:
-        """Check whether a replica has taken the address of another version, whose answers have to be read first."""
+        """Check whether a replica has taken the address of another version's replica. If so, the counts for that
+        address must be read before the change."""
         return any(self._find_version(replica) not in (None, new) for replica, new in _list_versions(ports).items())
 
     def set_replicas(self, ports: Sequence[PublishedPort], now_s: float) -> None:
@@ -127,8 +129,8 @@ class RequestSamples:
         return self._serving.get(replica) or self._left.get(replica, (0.0, None))[1]
 
     def _record_replicas(self, key: PortKey, view: dict[str, Any], now_s: float) -> None:
-        """Add up the counts of each version's replicas. Any other address belongs to another host, which counts for
-        itself."""
+        """Add up the counts of each version's replicas. Unknown addresses are skipped, because they belong to other
+        hosts, which do their own counting."""
         good: Counter[Version] = Counter()
         errors: Counter[Version] = Counter()
         paths: defaultdict[Version, list[PathCounts]] = defaultdict(list)
@@ -182,7 +184,8 @@ class RequestSamples:
         )
 
     def _count_visits(self, now_s: float) -> tuple[tuple[str, str, int], ...]:
-        """Keep each count until it has doubled or halved, because every change is reported to the leader."""
+        """Count the recent requests of each service. A reported count stays the same until the real one has doubled or
+        halved, because every change is sent to the leader."""
         visits: Counter[tuple[str, str]] = Counter()
         for key, versions in self._by_version.items():
             samples = [sample for history in versions.values() for at_s, sample in history if now_s - at_s < OLDEST_S]

@@ -1,4 +1,5 @@
-"""Forwards the visitors of a service's domains to the containers of Docker Compose, while that runs the service."""
+"""Forwards the visitors of a service's domains to the containers of Docker Compose, while Compose still runs the
+service."""
 
 from __future__ import annotations
 
@@ -8,7 +9,7 @@ from ...state.specs.service import HostPort
 from .proxy_interface import Backend, PublishedPort, ServiceRanks
 
 _SUBSTITUTE_IP = "127.0.0.2"
-"""No port that Raftyard adds for a domain has this address."""
+"""The address of substitute ports. No port that Raftyard adds for a domain has it."""
 
 
 def substitute_for(port: HostPort) -> HostPort:

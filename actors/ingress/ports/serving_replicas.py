@@ -75,7 +75,7 @@ class ServingReplicas:
         self._is_known = False
         """Whether the proxy has received the complete state. Before that, it may send clients to any replica."""
         self._named: dict[_Address, int] = {}
-        """When each replica was last behind a port."""
+        """For each replica, the number of the last message that listed it behind a port."""
         self._leaving: tuple[_Address, ...] = ()
         self._waiting: dict[str, int] = {}
         """When replicas started to wait for their stop, by the engine's ID."""

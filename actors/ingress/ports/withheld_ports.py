@@ -1,4 +1,4 @@
-"""Keeps clients from one of two services that have the same port, while one takes the place of the other."""
+"""Withholds clients from one of two services that publish the same port, while one replaces the other."""
 
 from __future__ import annotations
 

@@ -44,7 +44,7 @@ def log_rules(visitor: str) -> list[str]:
 
 
 class LogWriter:
-    """Keeps `programs/request_log.py` running. A named pipe leads to it from all processes of HAProxy, so either end
+    """Keeps `programs/request_log.py` running. All processes of HAProxy write to it through a named pipe, so either end
     can be replaced."""
 
     def __init__(self, folder: Path) -> None:
@@ -53,8 +53,9 @@ class LogWriter:
 
     @contextmanager
     def open_pipe(self) -> Iterator[int | None]:
-        """Provide the standard output for HAProxy, or None if the disk refuses, because domains matter more than their
-        log. It is also open for reading, so that lines wait while there is no writer."""
+        """Provide the pipe for HAProxy's standard output. If it cannot be created, provide None, because domains matter
+        more than their log. The pipe is also opened for reading, so that lines are buffered while the log process is
+        not running."""
         import fcntl  # Not on Windows.
 
         path = self._folder.path / _PIPE
@@ -87,7 +88,7 @@ class LogWriter:
                 os.close(pipe)
 
     def _is_locked(self) -> bool:
-        """Check for the process of an earlier start of this program."""
+        """Check whether a log process from an earlier start of this program still holds the lock."""
         import fcntl
 
         with (self._folder.path / request_log.LOCK).open("ab") as lock:
@@ -98,7 +99,7 @@ class LogWriter:
         return False
 
     def close(self) -> None:
-        """Let go of the process, because this program is ending. It keeps running for as long as HAProxy does."""
+        """Detach from the process, because this program is ending. It keeps running for as long as HAProxy does."""
         if self._process is not None:
             detach(self._process)
             self._process = None

@@ -13,11 +13,12 @@ from ...state.values.records import ServiceRecord
 from ..loop import ControlLoop
 
 RETRY_S = 15.0
-"""A host repeats a failed step in its next round, so its report may be that old."""
+"""How long a conversion's problem may last before the rollout fails. A host repeats a failed step in its next round, so
+its report may be this old."""
 
 
 def pool_conditions(state: ClusterState, loop: ControlLoop | None) -> list[PoolCondition]:
-    """Assess all pools. Only the leader can."""
+    """Assess all pools. Only the leader can do that, so the result is empty without its `loop`."""
     return [] if loop is None else [_assess(loop, pool) for pool in state.volume_table().pools.values()]
 
 
@@ -51,7 +52,7 @@ def _pool_view(condition: PoolCondition) -> PoolView:
 
 
 def describe_conversion(state: ClusterState, loop: ControlLoop | None, service: ServiceRecord) -> Conversion | None:
-    """Say what a rollout waits for while volumes of a service have yet to enter or leave the pool of its stack."""
+    """Say what a rollout waits for while volumes of a service still have to enter or leave the pool of its stack."""
     volumes = state.volume_table()
     pool, mounted = volumes.pools.get(service.stack), state.service_table().all[service.number].volumes
     changing = [] if pool is None else [name for name in mounted if name in (*pool.entering, *pool.leaving)]
@@ -66,7 +67,8 @@ def describe_conversion(state: ClusterState, loop: ControlLoop | None, service: 
 
 
 def list_drained_copies(state: ClusterState, loop: ControlLoop | None, node: str) -> dict[str, str]:
-    """List the services with copies on a drained node, each with why it stays there. Empty if it is handed over."""
+    """Map each service with copies on a drained node to the reason why it stays there. The reason is empty if the
+    service will be handed over."""
     nodes = state.node_table()
     engine = nodes.engine_of(nodes.known(node).number)
     at_node = [condition.facts for condition in pool_conditions(state, loop) if condition.pool.source == engine]

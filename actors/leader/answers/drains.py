@@ -69,8 +69,8 @@ def explain_taken_over(state: ClusterState, services: Iterable[str]) -> dict[str
 
 
 def _list_members(source: Source, node: NodeRecord, stays: list[str]) -> list[DrainedMember]:
-    """List the members of databases on a draining node. Until a new leader has examined the databases, they must not
-    pass for services that stay with their data."""
+    """List the members of databases on a draining node. Until a new leader has examined the databases, they are listed
+    as waiting, so that they are not mistaken for services that stay with their data."""
     state, members = source.state, drained_members(source.state, source.loop, node.name)
     for name in stays:
         if name in state.database_table() and database_condition(state, source.loop, name) is None:

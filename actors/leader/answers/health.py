@@ -40,9 +40,12 @@ def assess_health(
     of_controllers: Iterable[ProblemView] = (),
     pools: Sequence[PoolCondition] = (),
 ) -> dict[str, Any]:
-    """Return the worst `problems`, the `count` of all problems, and the cluster's `activity`. `wall_ms` is the
-    time of day, if this node leads. `silent`: the nodes in their grace period, with its length. `stuck`: what keeps
-    backup jobs from ending, by volume. `of_controllers`: the problems of hosts, and of databases with standbys."""
+    """Return the worst `problems`, the `count` of all problems, and the cluster's `activity`.
+
+    `wall_ms` is the time of day, if this node leads. `silent` maps the nodes that are in their grace period to its
+    length. `stuck` says, by volume, what keeps backup jobs from ending. `of_controllers` are the problems of hosts, and
+    of databases with standbys.
+    """
     activity = _summarize_activity(state)
     problems = [
         *node_problems(state, without_engine, activity),

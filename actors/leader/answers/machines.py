@@ -73,9 +73,9 @@ def _list_machines(source: Source, _: Question) -> list[KnownMachine]:
 def _predict_loss(
     state: ClusterState, engine: str, alone: list[ServiceRecord], data: dict[str, list[str]], images: LocalImages
 ) -> MachineLoss:
-    """Predict which services the loss of this engine would stop. `alone` have all their replicas on it, and each
-    continues if there is room for one replica on a node that can get its image. `data` are the engine's volumes with
-    their services."""
+    """Predict which services the loss of this engine would stop. `alone` are the services that have all their replicas
+    on it. Each of them continues if there is room for one replica on a node that can get its image. `data` maps the
+    engine's volumes to their services."""
     table, room = state.node_table(), state.room()
     room.open = room.open & ~table.using(engine)
     lost = [node.name for node in table.with_engine(engine)]

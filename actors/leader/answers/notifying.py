@@ -16,7 +16,7 @@ from ...state.tables.versions import earlier_specs
 from .kinds import QuestionKind, Source, Value
 
 MAX_EARLIER_VERSIONS = 2
-"""The secrets of older versions are not searched for."""
+"""How many earlier versions of a service are searched for secrets."""
 
 
 def secrets_of_services(state: ClusterState, services: Iterable[str]) -> tuple[str, ...]:

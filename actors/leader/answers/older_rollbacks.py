@@ -1,4 +1,4 @@
-"""Previews a rollback while a host has rules without releases (`state/older_rollbacks/`)."""
+"""Previews a rollback while some host's rules are too old to record releases (`state/older_rollbacks/`)."""
 
 from __future__ import annotations
 
@@ -48,7 +48,8 @@ def _preview_stack_rollback(source: Source, question: Question) -> RollbackPrevi
 
 
 def _list_service_dangers(source: Source, question: Question) -> list[responses.Danger]:
-    """List the dangers of the command RollBackService in the `name`. Only applying it shows where it goes."""
+    """List the dangers of the RollBackService command that is encoded in the question's `name`. The command is applied
+    to a copy of the state, because nothing else reveals which version it restores."""
     command = msgspec.json.decode(question.name or "", type=RollBackService)
     copy = fork(source.state)
     copy.apply(copy.applied_index + 1, 0, command)

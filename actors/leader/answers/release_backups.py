@@ -39,7 +39,8 @@ def add_backup_facts(
     *,
     with_undoing: bool,
 ) -> None:
-    """Add the backups of each stack to one of its services. `changes` has their versions and log entries."""
+    """Add the backups of each stack to the facts of one of its services. `changes` has the version and the log index of
+    each service's change."""
     first: dict[Subject, str] = {}
     for name, facts in services.items():
         if facts is None or first.setdefault(subject_of(facts["service"].get("stack", ""), name), name) != name:
@@ -49,7 +50,8 @@ def add_backup_facts(
 
 
 def _gather_backup_facts(source: Source, name: str, log_index: int, *, with_undoing: bool) -> BackupFacts | None:
-    """Describe the backups that concern the change of a service in this entry. 0 stands for the last change."""
+    """Describe the backups that concern the change of a service at `log_index`. An index of 0 stands for the last
+    change."""
     stack = source.state.service_table().known(name).stack
     subject = subject_of(stack, name)
     history = source.state.release_history(subject)

@@ -36,9 +36,9 @@ class RollbackChoice(TypedDict):
     plan: responses.StackRollback
     command: str
     local_images: dict[str, str]
-    """By service: the images that it needs, and that no registry has."""
+    """The images that the rollback needs and that no registry has, by service."""
     engine_hosts: list[str]
-    """The hosts that could have them. Empty if nodes have engines of their own."""
+    """The hosts that could have the `local_images`. Empty if nodes have engines of their own."""
 
 
 @final

@@ -72,7 +72,8 @@ def _choose_leavers(source: Source, question: Question) -> list[LeaverChoice]:
 
 
 def add_departures(source: Source, services: dict[str, RolloutFacts | None]) -> None:
-    """Add what has become of the services that have left a stack to the facts of one of its members."""
+    """Describe what has become of the services that have left a stack, and add that to the facts of one of the stack's
+    remaining services."""
     state, table = source.state, source.state.service_table()
     known = [facts for facts in services.values() if facts is not None]
     for facts in known:

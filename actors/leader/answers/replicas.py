@@ -208,7 +208,8 @@ def _classify_end(state: TaskState, reason: str, *, is_final: bool) -> ReplicaSt
 
 
 def _is_still_failing(task: TaskRecord, age_s: float, end: ReplicaEnd) -> bool:
-    """Check whether a new attempt has yet to get further than the last one. Otherwise, a crash loop would flicker."""
+    """Check whether a new attempt has not yet got further than the last one. Until it has, the replica is still shown
+    as failing, so that the state of a crash loop does not flicker."""
     if end["state"] == "unhealthy":
         return task.state < TaskState.RUNNING
     if task.state < TaskState.STARTING:

@@ -34,13 +34,15 @@ from .removals import add_departures, count_ending
 from .services import add_ages, add_progress, delay_of_update, summarize_service
 
 WITHOUT_ROLLBACK = "without-rollback"
-"""As the `name` of the question about a rollout: do not plan its rollback, which only a failure needs."""
+"""Passed as the `name` of a question about a rollout to skip planning its rollback, which is only needed after a
+failure."""
 
 
 class Release(TypedDict):
     """An update from the template `old` to `new`, which began `age_s` ago. Other times are on the cluster clock.
 
-    `number` is the one that its replicas have, which a service inherits if it returns after its removal.
+    `number` is the service number that its replicas carry. A service inherits that number if it returns after its
+    removal.
     """
 
     service: str
@@ -52,7 +54,7 @@ class Release(TypedDict):
     held_until_ms: int
     has_check: NotRequired[bool]
     predecessor: NotRequired[tuple[str, int]]
-    """If the service has been renamed: the name and number of the leaving service, whose template `old` is."""
+    """For a renamed service, the name and number of the leaving service. `old` is then that service's template."""
 
 
 def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
@@ -83,7 +85,8 @@ def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFa
 
 
 def _find_release(source: Source, service: str, log_index: int) -> releases.Release | None:
-    """Return the newest release of a service's stack, if this entry has made it. 0 stands for the last change."""
+    """Return the newest release of a service's stack, if the entry at `log_index` created it. An index of 0 stands for
+    the last change."""
     stack = source.state.service_table().known(service).stack
     release = source.state.newest_release(stack) if stack else None
     return release if release is not None and log_index in (0, release.origin.index) else None
@@ -177,7 +180,8 @@ def _list_versions(source: Source, record: ServiceRecord, changed_to: int, *, is
 
 
 def _time_to_completion_ms(source: Source, record: ServiceRecord) -> float:
-    """Return for how much longer an update is monitored whose real replicas are all new and running, or else 0."""
+    """Return how much longer an update is monitored once all its replicas are new and running. The result is 0 before
+    that, and for simulated replicas."""
     update, replicas = record.update, source.state.desired_tasks(record.name)
     if update is None or update.state != "updating" or record.spec.is_job or record.pending or not replicas:
         return 0
@@ -210,8 +214,9 @@ def _describe_delays(view: ServiceDetail, record: ServiceRecord, source: Source)
 
 
 def _find_fate(record: ServiceRecord, version: int, log_index: int) -> Fate:
-    """Find out what later changes have done to a version. A restart or a newer image continues it. So does scaling,
-    unless the version itself only scaled the service."""
+    """Find out whether a version is still current, or was overtaken or rolled back by later changes. It stays current
+    after a restart or a newer image. It also stays current after scaling, unless the version itself only scaled the
+    service."""
     if record.version <= version:
         is_recreated = record.version < version or 0 < log_index < record.updated_index
         return "overtaken" if is_recreated else "current"
@@ -285,7 +290,8 @@ def _list_handovers(source: Source) -> Iterator[Release]:
 
 
 def _is_judged_as_heir(service: Service) -> bool:
-    """A service whose previous version was running is judged by its update instead, and can be rolled back."""
+    """Check whether a service is judged by comparing it with the leaving service that it replaces. If its own previous
+    version was running, it is judged by its update instead, and can be rolled back."""
     has_way_back = service.update is not None and service.update.previous_ran
     return not has_way_back and is_judged(service.spec.update.max_failure_ratio)
 

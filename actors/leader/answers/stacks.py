@@ -86,7 +86,8 @@ def list_planned_dangers(state: ClusterState, request: PlanRequest | None) -> li
 
 
 def _list_change_dangers(source: Source, question: Question) -> list[responses.Danger]:
-    """Answer for a plan request, or else for the removal of the service in `names`, or of the stack with the `name`."""
+    """List the dangers of the question's plan request. Without one, list the dangers of removing the service in
+    `names`, or the stack in `name`."""
     if question.of is not None:
         return list_planned_dangers(source.state, question.of)
     service = question.names[0] if question.names else ""

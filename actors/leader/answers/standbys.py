@@ -17,7 +17,7 @@ from ..loop import ControlLoop
 
 
 def database_condition(state: ClusterState, loop: ControlLoop | None, service: str) -> Condition | None:
-    """Return the condition of a database, or None if it has no standbys or the leader has yet to look at it."""
+    """Return the condition of a database, or None if it has no standbys or the leader has not examined it yet."""
     watch = None if loop is None else loop.controllers.standbys.watches.get(service)
     if loop is None or watch is None or service not in state.database_table():
         return None
@@ -37,7 +37,8 @@ def standbys_view(state: ClusterState, loop: ControlLoop | None, service: str) -
 
 
 def standbys_views(state: ClusterState, loop: ControlLoop | None) -> dict[str, StandbysView]:
-    """Describe the databases that should run, for monitoring, unless a new leader has yet to hear from them."""
+    """Describe the databases that should run, for monitoring. Databases that a new leader has not heard from yet are
+    left out."""
     databases = database_conditions(state, loop)
     return {name: _database_view(database) for name, database in databases.items() if database.is_known}
 

@@ -110,8 +110,8 @@ class Copies(Controller):
         return list(filter(None, map(self._next_command, all_facts))) or self._record_time(all_facts)
 
     def _record_time(self, all_facts: list[PoolFacts]) -> list[Command]:
-        """The next leader only knows the time that is in the log, and has to tell whether a job is older than a copy.
-        So the time is recorded whenever the age of the last job has doubled."""
+        """Record the cluster clock in the log whenever the age of the last job has doubled. The next leader only knows
+        the time that is in the log, and has to tell whether a job is older than a copy."""
         logged_ms, clock_ms = self.leader.state.clock_ms(), self.term.clock_ms()
         for facts in all_facts:
             ended_ms = facts.survey.job_ended_ms

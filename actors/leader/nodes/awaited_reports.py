@@ -14,7 +14,7 @@ MAX_WAIT_NS = 10 * NS_PER_MS
 
 
 class AwaitedReports:
-    """Decides when reports cause a round. A round with another cause does not wait for any of them."""
+    """Decides when reports trigger a round. A round that has another cause does not wait for any report."""
 
     def __init__(self, leader: LeadingNode) -> None:
         self._leader = leader

@@ -22,7 +22,7 @@ RESTING_BEAT_TICKS = 5
 
 
 class ControlBeat(Message, frozen=True, kw_only=True, gc=False):
-    """To the leader itself: contact the workers starting with this position."""
+    """Sent by the leader to itself to contact the next batch of workers, from position `start` on."""
 
     term: int
     start: int
@@ -67,9 +67,9 @@ class Heartbeats(Controller):
         return NOW if now_ns - heard_ns >= limit_ns else self._check_ns(heard_ns)
 
     def _check_ns(self, heard_ns: int) -> int:
-        """Return when to check a node that last answered then. Without a grace period, this is well before the node
-        is down, so that a late tick reveals if this process was the one that stalled. With one, the check may be a
-        heartbeat late, which lets the leader rest for two seconds."""
+        """Return when to check a node that last answered at `heard_ns`. Without a grace period, this is well before the
+        node counts as down, so that a late tick reveals if it was this process that stalled. With a grace period, the
+        check may be one heartbeat late, which lets the leader rest for two seconds."""
         if self._all_have_grace:
             return heard_ns + (SILENT_AFTER_MS + self.leader.raft.config.heartbeat_ms) * NS_PER_MS
         return heard_ns + self.liveness.down_after_ms * 2 // 3 * NS_PER_MS
@@ -120,8 +120,8 @@ class Heartbeats(Controller):
             leader.to_self(ControlBeat(term=self.term.number, start=end))
 
     def _answering_members(self) -> frozenset[str]:
-        """List the nodes that take part in Raft. A member that has returned without its disk does not, although
-        its agent may report: it receives no messages for its former self."""
+        """List the nodes that take part in Raft. A member that has returned without its disk is not among them, even if
+        its agent reports, because it receives no messages that are addressed to its former ID."""
         return frozenset((self.leader.node, *map(name_of, self._answering_peers())))
 
     def _answering_peers(self) -> list[str]:

@@ -48,8 +48,8 @@ class Liveness:
             self._heard[number] = at_ns
 
     def tick(self, now_ns: int, passed: int = 1) -> None:
-        """Note a tick after `passed` times TICK_MS. If it is late, this process was busy, and the silence of nodes
-        does not count."""
+        """Record a tick that was due after `passed` intervals of TICK_MS. If it is late, this process was busy, so the
+        delay does not count as silence of the nodes."""
         late_ns = now_ns - self._ticked_ns - passed * TICK_MS * NS_PER_MS
         self._ticked_ns = now_ns
         if late_ns > TICK_MS * NS_PER_MS:

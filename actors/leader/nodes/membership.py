@@ -108,15 +108,16 @@ class _VoterCount(NamedTuple):
 
 
 def _voter_count(hosts: int, nodes: int) -> _VoterCount:
-    """How many nodes should vote. From three hosts on, this is one node on each, and an odd number, because an even one
-    does not tolerate more failures."""
+    """How many nodes should vote. With three or more hosts, at most one node per host votes, and the number is odd,
+    because an even number tolerates no more failures."""
     if hosts < 3:
         return _VoterCount(min(VOTERS, nodes), one_a_host=False)
     return _VoterCount(min(VOTERS, hosts - 1 + hosts % 2), one_a_host=True)
 
 
 def _replace(membership: Membership, successors: dict[str, str], ref: int) -> ChangeMembership:
-    """Replaced members remain as learners until they return and learn about their new role. Then they are removed."""
+    """Build the change that replaces lost voters with their successors. Replaced members remain as learners until they
+    return and learn about their new role. Then they are removed."""
     kept = [learner for learner in membership.learners if learner not in successors.values()]
     return ChangeMembership(
         voters=tuple([successors.get(voter, voter) for voter in membership.voters]),

@@ -41,7 +41,7 @@ class NodeMonitor(Controller):
         self.silent: dict[str, float] = {}
         """The nodes that do not answer but are not down yet, each with its limit in seconds."""
         self.awaited: tuple[tuple[str, str], ...] = ()
-        """(service, node) where the node is down, but the limit of the service has not passed."""
+        """The pairs of service and node for which the node is down, but the service's grace period has not passed."""
         self.in_doubt: tuple[str, ...] = ()
         """The nodes whose replicas may have ended unnoticed, because they have not reported since the election, or
         since they were silent."""
@@ -111,7 +111,8 @@ class NodeMonitor(Controller):
         return {node.number: self._answers(node, now_ns) for node in nodes}
 
     def _answers(self, node: NodeRecord, now_ns: int) -> bool:
-        """Whether a troubled node counts as answering. For the nodes that it lists, `changed_nodes` is more exact."""
+        """Check whether a troubled node counts as answering. `Liveness.changed_nodes` is more exact, and takes
+        precedence for the nodes that it lists."""
         silence_ms = self._liveness.silence_ms(now_ns, node.number)
         return silence_ms < SILENT_AFTER_MS and (node.status == "ready" or self.outages.is_known(node.name))
 
@@ -139,7 +140,8 @@ class NodeMonitor(Controller):
         )
 
     def _ask_about_engines(self) -> None:
-        """Ask the nodes that are down or broken, and have to say first that their engine works."""
+        """Request a report from each down or broken node that answers, but has not yet said whether its engine
+        works."""
         table, now_ns = self.leader.state.node_table(), self.leader.context.now_ns()
         if table.has_real and (table.unwell or table.count(table.ready) != len(table.present())):
             for node in table.among(table.is_present & table.is_real & (~table.ready | table.with_health("broken"))):

@@ -18,8 +18,7 @@ from .reports import is_awaited, news_in, updates_of
 
 MAX_PROPOSAL_BYTES = 48_000
 REPORT_BYTES = 1_000
-"""The maximum size of the reports in a proposal, and the cost of each report in addition to its bytes, in the same
-unit."""
+"""The size limit for the reports in one proposal, and the overhead that is counted for each report, both in bytes."""
 
 
 class ReportQueue(Controller):
@@ -63,7 +62,8 @@ class ReportQueue(Controller):
                 self._greet_agent(report)
 
     def _greet_agent(self, report: Report) -> None:
-        """Repeat the assignments of a new agent at once. With an engine, it ignores them until it is acknowledged."""
+        """Resend the assignments of a new agent at once. An agent with an engine ignores assignments until its first
+        report is acknowledged."""
         self._greeted[report.node] = report.incarnation
         number = self.leader.state.node_table().number(report.node)
         if number is not None:

@@ -34,7 +34,7 @@ def updates_of(report: Report, state: ClusterState) -> bytes:
 
 
 def confirms_running(report: Report, state: ClusterState) -> bool:
-    """Whether all replicas of the node that are running according to the state also are according to the report."""
+    """Check whether the report confirms that all replicas which the state lists as running on the node still run."""
     named = unpack(report.updates, 3, REPORT)
     running = state.tasks_on(report.node).desired().running()
     return named is not None and not running.missing_in(named[named[:, 2] == TaskState.RUNNING])

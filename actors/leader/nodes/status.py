@@ -17,14 +17,16 @@ from typing import Literal, NamedTuple
 from ...state.values.records import NodeHealth
 
 REPLACE_AFTER_S = 10.0
-"""The default for nodes with real replicas on several hosts, which outlive a restart of the server and a short cut."""
+"""The default grace period of nodes with real replicas on several hosts. Such replicas survive a restart of the server
+and a short loss of the network."""
 RESTART_S = 90.0
 """The shortest limit if the server has announced its restart."""
 WITHOUT_SERVER_S = 300.0
 """After this time, signs of life no longer count, because nobody restarts or updates these replicas."""
 NEEDED_TO_FOLLOW = ("disk", "routes")
 NEEDED_BY_REPLICAS = (*NEEDED_TO_FOLLOW, "proxy", "connector", "resolver", "firewall")
-"""The parts of a host without which it cannot follow changes, and without which replicas are better off elsewhere."""
+"""The parts that a host needs in order to follow changes, and the parts without which its replicas are better off
+elsewhere."""
 
 
 class Silence(NamedTuple):
@@ -63,8 +65,9 @@ class NodeFacts(NamedTuple):
     grace_s: float | None = None
     """The shortest limit of the cluster and the node's services. None without a grace period."""
     engine: Literal["working", "silent", "lost", "unknown"] = "working"
-    """Silent: the engine of its host does not respond. Lost: the same for the node's own engine, with all replicas.
-    Unknown until a node with real replicas has told this leader."""
+    """The state of the node's engine. `silent` means that its host's engine does not respond. `lost` means the same for
+    a node's own engine, and that all its replicas are lost with it. It is `unknown` until a node with real replicas has
+    reported it to this leader."""
     leader_has_majority: bool = True
     health: NodeHealth = "healthy"
     """Its health in the log."""
@@ -93,7 +96,8 @@ def decide_status(facts: NodeFacts) -> StatusChange | None:
 
 
 def _decide_health(facts: NodeFacts) -> tuple[NodeHealth, str]:
-    """Avoiding a host only helps if there is another. So if all have the same trouble, nothing changes."""
+    """Decide the health of a node, and give the reason. Avoiding a host only helps if there is another one, so nothing
+    changes if all hosts have the same trouble."""
     parts = facts.faulty_parts or ()
     may_break = facts.has_alternative or facts.health == "broken"
     if facts.engine == "silent" and may_break:

@@ -35,7 +35,8 @@ class StrandedReplicas(Controller):
         return ()
 
     def _plan_retirement(self, node: NodeRecord) -> commands.ServicePlan | None:
-        """Plan for one service at a time, because each takes room from the next."""
+        """Plan to retire a node's stranded replicas. Only one service is planned at a time, because each takes room
+        from the next."""
         state, tasks = self.leader.state, self.leader.state.tasks_on(node.name).desired()
         silent_ms = self._nodes.outages.silent_ms(node.name, self.leader.context.now_ns())
         waiting = set((tasks - tasks.running()).ids.tolist())

@@ -27,8 +27,8 @@ MAX_AHEAD_MS = 60_000
 
 
 class _Next(msgspec.Struct, frozen=True, kw_only=True):
-    """When a service is due next, for this version and the last handled time. None if never, or if there is a reason
-    why not."""
+    """When a service is due next, given its version and the last handled time. `due_ms` is None if it is never due, or
+    if there is a `problem`."""
 
     version: int
     decided_ms: int | None
@@ -45,7 +45,7 @@ class Cron(Controller):
         self._has_ticked = False
         self._looks = 0
         self._due_ms: list[int] = []
-        """The times of day for which the last evaluation has left services waiting."""
+        """The times of day at which services are due next, according to the last evaluation."""
 
     def tick(self) -> None:
         """Make the next round read the clock again."""

@@ -52,7 +52,7 @@ class _Leader(LeadingNode, Protocol):
 
 
 class PlanMore(Message, frozen=True, kw_only=True, gc=False):
-    """To the node itself: continue with the current plan."""
+    """Sent by the node to itself to continue with the current plan."""
 
 
 class Previews:

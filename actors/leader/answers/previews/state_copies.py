@@ -17,7 +17,7 @@ KEEP_S = 60.0
 
 
 class ForgetCopy(Message, frozen=True, kw_only=True, gc=False):
-    """To the node itself: nobody reads the copy any more."""
+    """Sent by the node to itself when nobody has read the copy for KEEP_S."""
 
 
 class BackupCopies:
