@@ -71,7 +71,7 @@ class LiveStage:
 
 
 class _SharedEnvironment(LiveEnvironment):
-    """Releases the lock while a verb waits, so that other threads can use theirs."""
+    """An environment that releases the stage's lock while a verb waits, so that other threads can run their verbs."""
 
     def __init__(self, system: Live, alarm: Callable[[], bool], turn: Condition) -> None:
         super().__init__(system.seed, alarm, system)
@@ -116,7 +116,7 @@ class VirtualStage(SimulatedTime):
         return self._run_request(name, message, timeout_s).result()
 
     def ask_later(self, name: str, message: Any, *, is_waiting: bool = False) -> Promise:
-        """Advance the clock until there is an answer, because nobody else would."""
+        """Send a request, and advance the clock until it is answered, because nothing else would advance it."""
         return self._run_request(name, message, MAX_ANSWER_S)
 
     def _run_request(self, name: str, message: Any, timeout_s: float) -> Promise:
@@ -128,7 +128,8 @@ class VirtualStage(SimulatedTime):
             return promise
 
     def leave_open(self, verb: str, read_progress: Callable[[Simulation], str | None] | None) -> None:
-        """Let `end` wait for a change that has no verdict or, without `read_progress`, for the replicas."""
+        """Register a change that has no verdict, so that `end` waits for it. `end` waits until `read_progress` reports
+        nothing left or, if that is None, until the replicas have settled."""
         with self.lock:
             change = StepChange(self.simulation, verb, None)
             if read_progress is None:
@@ -152,7 +153,7 @@ class VirtualStage(SimulatedTime):
 
 class TrackedChange(Change):
     """A change that a virtual Yard sends over REST. Its simulation tracks it like a step of a scenario, so that checks
-    cannot pass before it, and the Yard does not close before it has settled."""
+    cannot pass before it has taken effect, and the Yard does not close before it has settled."""
 
     def __init__(self, connection: Connection, verb: str, within_s: float | None, stage: VirtualStage) -> None:
         super().__init__(connection, verb, within_s)

@@ -39,7 +39,8 @@ _Result = TypeVar("_Result")
 
 
 class _Staged(Generic[_Arguments, _Result]):
-    """Makes a method of Simulation one of Yard. With `needs_process`, it fails after `Yard.connect`."""
+    """A descriptor that exposes a method of Simulation as a method of Yard. With `needs_process`, the method fails on a
+    Yard from `Yard.connect`."""
 
     def __init__(
         self,
@@ -64,11 +65,12 @@ class _Staged(Generic[_Arguments, _Result]):
 
 
 class Verbs(Client, ABC):
-    """A verb that exists in both `Client` and `Simulation` accepts the arguments of both."""
+    """The base class with the verbs of a Yard. A verb that exists in both `Client` and `Simulation` accepts the
+    arguments of both."""
 
     @abstractmethod
     def _open_stage(self) -> LiveStage | VirtualStage:
-        """Return what applies faults and conditions to this cluster."""
+        """Return the stage, which applies faults to this cluster and checks its conditions."""
 
     @abstractmethod
     def _need_process(self, what: str) -> object:
@@ -76,7 +78,8 @@ class Verbs(Client, ABC):
 
     @abstractmethod
     def _leave_open(self, verb: str, read_progress: Callable[[Simulation], str | None] | None = None) -> None:
-        """In virtual time, let the end wait for a change that has no verdict. By default, it waits for the replicas."""
+        """In virtual time, make `close` wait for a change that has no verdict. Without `read_progress`, it waits for
+        the replicas."""
 
     def _on_stage(self, act: Callable[[Simulation], _Result]) -> _Result:
         from .stages import act_on_stage

@@ -1,4 +1,4 @@
-"""Has Docker Compose build the images that a document defines with `build`, and has its services run these."""
+"""Builds the images that a document defines with `build`, using Docker Compose, and makes its services run them."""
 
 from __future__ import annotations
 
@@ -72,7 +72,8 @@ def prepare_images(
 def _use_local_image(
     delivery: ImageDelivery, document: dict[str, Any], services: Mapping[str, Any], built: Collection[str]
 ) -> bool:
-    """Have services with the same image run the one on this machine. Returns False if there is none."""
+    """Make services that share an image run this machine's copy of it. Returns False if this machine does not have the
+    image."""
     first = max(services, key=lambda name: bool(services[name].get("build")))
     name = services[first]["image"]
     image = delivery.inspect_image(name)
@@ -92,7 +93,7 @@ def _use_local_image(
 
 
 def _forget_builds(document: dict[str, Any], services: Mapping[str, Any]) -> None:
-    """Take back that these services get the image on this machine."""
+    """Remove the document's record that these services get the image that was built on this machine."""
     for service in services.values():
         document.get(FINDINGS, {}).get("builds", {}).pop(service["image"], None)
 
@@ -100,8 +101,8 @@ def _forget_builds(document: dict[str, Any], services: Mapping[str, Any]) -> Non
 def _keep_uploaded_image(
     stack: str, deployed: DeployedServices, services: Mapping[str, Any], *, is_preview: bool
 ) -> None:
-    """Have services keep their last upload, for lack of a new build. That applies to the default image name, and in a
-    preview to every name."""
+    """Make services keep their last uploaded image, because there is no new build. This only applies to services with
+    the default image name, or in a preview to all of them."""
     for name, service in deployed.items():
         image = service["spec"].get("image", "")
         is_meant = name in services and (is_preview or services[name]["image"] == default_image_name(stack, name))
@@ -163,10 +164,10 @@ def _describe_builder(sources: Sources) -> tuple[dict[str, str], str]:
 
 
 def _runs_containers(client: Client) -> bool:
-    """Check whether the cluster runs containers, by the first node that responds.
+    """Check whether the cluster runs containers, by asking the first node that responds.
 
     A server that has just started is given time to find out its runtimes. A token that may only deploy stacks cannot
-    see nodes, and is hardly used with a simulation.
+    see nodes. The answer is then yes, because such a token is rarely used with a simulation.
     """
     try:
         for runtimes in poll(lambda: _read_runtimes(client), _REPORTED_S):

@@ -16,8 +16,8 @@ from .server_facts import describe_host
 
 
 def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> str:
-    """Mark the services of a project that is being taken over. Returns why it cannot keep its networks, if it asks for
-    something that needs ours."""
+    """Mark the services of a project that is being taken over, so that Docker keeps their ports and networks. Returns
+    the reason why the project needs Raftyard's networks instead, or an empty string."""
     specs = read_specs(stack, document)
     stated = read_docker_networks(document)
     why = why_needs_our_networks({f"{stack}_{name}": spec for name, spec in specs.items()}) if stated is None else ""
@@ -31,8 +31,9 @@ def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> s
 
 
 def extend_networks(client: Client, document: dict[str, Any], deployed: Mapping[str, Any]) -> None:
-    """Let a stack leave Docker's networks once the cluster has other hosts, unless its files say otherwise. Only
-    administrators learn of these, so a token for the stack never causes that restart."""
+    """Move a stack from Docker's networks to Raftyard's once the cluster has other hosts, unless its files say
+    otherwise. Only administrators can see the other hosts, so a token for the stack never causes the resulting
+    restart."""
     ours = document.get("x-raftyard") or {}
     if not isinstance(ours, Mapping) or ours.get("docker_networks") is not None:
         return

@@ -1,4 +1,4 @@
-"""Settles what a stack uses of its host before it is deployed: relative paths, permissions, and where services run."""
+"""Decides what a stack uses of its host before it is deployed: relative paths, permissions, and where services run."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ from .server_facts import DeployedServices, ask_about_mounts, describe_host, ser
 def prepare_access(
     client: Client, sources: Sources, stack: str, deployed: DeployedServices, loaded: Loaded, options: AccessOptions
 ) -> Mapping[str, str]:
-    """Change the loaded document, and return the directories to import, by volume. Raises RaftyardError."""
+    """Resolve the relative paths of the loaded document, grant the permissions that it needs, and tie services to this
+    host where necessary. Returns the directories to import, by volume. Raises RaftyardError."""
     document, folder = loaded.document, project_folder(sources)
     read_all = partial(read_specs, stack, document, with_steps=True)
     if not (options.send or loaded.relative or find_needs(ServerHost(), stack, read_all(), {})):
@@ -70,8 +71,9 @@ def _settle_on_host(
     paths: PathOptions,
     options: AccessOptions,
 ) -> dict[str, list[str]]:
-    """Grant what the stack needs on this machine, and return the nodes of the services that have to stay here. Those
-    that need permissions, but choose their nodes with constraints, get none."""
+    """Grant what the stack needs on this machine, and return the nodes that each service is tied to. Services that have
+    to stay here get this host's nodes. Services that need permissions, but choose their nodes with constraints, get an
+    empty list."""
     # A pre_start step has the placement of its service.
     in_file = {name: spec.pre_start_of.removeprefix(f"{stack}_") or name for name, spec in specs.items()}
     specs = {

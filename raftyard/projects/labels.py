@@ -1,4 +1,4 @@
-"""Finds the labels by which Docker Compose takes the containers of a stack for its own, and for up to date."""
+"""Finds the labels that make Docker Compose regard a stack's containers as its own, and as up to date."""
 
 from __future__ import annotations
 

@@ -1,4 +1,5 @@
-"""How a project is to be prepared, and who hears of it: a person at a terminal, or the log of a program."""
+"""The options for preparing a project, and where its notes go: to a person at a terminal, or to the log of a
+program."""
 
 from __future__ import annotations
 
@@ -12,7 +13,7 @@ class Terminal(Protocol):
     """What only the command line can do. Its methods end the command if the user or the installer refuses."""
 
     def allow_needs(self, stack: str, needs: Sequence[Need]) -> None:
-        """Have the user allow a stack to use these things of this machine."""
+        """Ask the user to grant a stack these permissions on this machine."""
 
     def move_server(self, port: int, install_options: Sequence[str]) -> None:
         """Have the user agree to another port for the installed server, and move it there."""
@@ -32,4 +33,4 @@ class AccessOptions(NamedTuple):
     cluster: str = "0"
     """The cluster that commands in advice have to name."""
     remind: Callable[[str], None] | None = None
-    """Receives the notes that every deployment repeats, if `tell` would not."""
+    """Receives the notes that are repeated with every deployment, which `tell` may show only once."""

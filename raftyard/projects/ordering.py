@@ -9,7 +9,7 @@ MAX_AT_ONCE = 32
 
 
 def run_in_order(waits_for: Mapping[str, Collection[str]], act: Callable[[str], None]) -> None:
-    """Call `act` for each key, after it has returned for the keys that this one waits for."""
+    """Call `act` for each key of `waits_for`, once the calls for all keys that it waits for have returned."""
     unfinished = dict(waits_for)
     running: dict[str, Future[None]] = {}
     with ThreadPoolExecutor(MAX_AT_ONCE) as pool:

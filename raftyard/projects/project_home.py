@@ -1,4 +1,4 @@
-"""Keeps a project with the data that it has below `~`, whichever account deploys it."""
+"""Keeps `~` in a project's files pointing at the home directory that has its data, whichever account deploys it."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ def load_with_project_home(
     choice: ServiceChoice,
     tell: Callable[[str], None],
 ) -> tuple[Sources, Loaded]:
-    """Load the files. If the project's mounts show that `~` has meant another home so far, it still does. Raises
-    WrongFile."""
+    """Load the project's files. If its existing mounts show that `~` has meant another home directory so far, keep that
+    meaning. Raises WrongFile."""
     loaded = load_chosen(sources, stack, choice)
     home = sources.environment().get("HOME", "").rstrip("/")
     below_home = {

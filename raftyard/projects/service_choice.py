@@ -51,7 +51,8 @@ def load_chosen(sources: Sources, stack: str, choice: ServiceChoice) -> Loaded:
 
 
 def keep_orphans(document: dict[str, Any], choice: ServiceChoice, deployed: Iterable[str]) -> None:
-    """If the user has named services, also leave the deployed services alone that the files no longer have."""
+    """If the user has named services, mark the deployed services that are no longer in the files as inactive, so that
+    they are not removed."""
     if choice.names and not choice.removes_orphans:
         described = {*document["services"], *document[INACTIVE]}
         document[INACTIVE] += [name for name in deployed if name not in described]

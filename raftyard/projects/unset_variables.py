@@ -86,8 +86,8 @@ def check_unset_variables(
 def find_lost_variables(
     sources: Sources, stack: str, document: dict[str, Any], texts: Sequence[Text]
 ) -> dict[Text, list[str]]:
-    """For texts that differ in the document, find the variables that had a value in them, but have none now. This
-    includes variables with a default, such as `${PASSWORD:-example}`."""
+    """For each of these texts, which differ from the document, find the variables that gave it part of its old value,
+    but have no value now. This includes variables with a default, such as `${PASSWORD:-example}`."""
     empty = _find_empty(sources, stack) if texts else []
     if not empty:
         return {}
@@ -139,8 +139,8 @@ def _find_silently_unset(sources: Sources, document: dict[str, Any]) -> set[str]
 
 
 def _is_kept_credential(place: Place, changes: Mapping[tuple[str, str], Any]) -> bool:
-    """Check whether this is a credential of backups that the server keeps. If an older server does not, its plan shows
-    that."""
+    """Check whether `place` is a backup credential that the server keeps although its variable is unset. An older
+    server that does not keep it shows the change in its plan."""
     if place[1] != "backups" or place[3] not in ("password", "env", "to"):
         return False
     change = changes.get((place[0], "backups"))
@@ -161,7 +161,9 @@ def _is_routine(change: Mapping[str, Any]) -> bool:
 def _mark_variables(
     sources: Sources, stack: str, choice: ServiceChoice, names: Sequence[str]
 ) -> Iterator[tuple[Sequence[str], dict[Place, str] | None]]:
-    """Yield groups of variables, with the texts of the stack if they contain markers. None: that is not valid."""
+    """Read the files again with a marker in each of these variables. Yields groups of variables, each with the
+    resulting texts of the stack, or with None if the markers make the files invalid. An invalid group is split in half
+    where possible."""
     texts = None
     can_reread = "-" not in sources.files
     if can_reread:
@@ -203,7 +205,8 @@ def _flatten(value: Any, place: Place = ()) -> Iterator[tuple[Place, str]]:
 
 
 def _find_lost(pattern: str, before: str, after: str, *, is_changed: bool) -> list[int]:
-    """Find the markers that have a value before, but not after. Of a hidden value, only the change is known."""
+    """Return the numbers of the markers in `pattern` that have a value in `before`, but not in `after`. If the old
+    value is hidden, all that is known is whether it has changed."""
     from raftyard.actors.state.specs.credentials import HIDDEN
 
     if before == HIDDEN:

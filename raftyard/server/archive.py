@@ -40,7 +40,7 @@ class ClusterArchive(msgspec.Struct, frozen=True, kw_only=True):
     rules: int
     states: tuple[CopiedState, ...]
     backups: VolumeBackup
-    """The state of the first backup does not contain these settings yet."""
+    """The backup settings. They are stored here because the state in the first backup does not contain them yet."""
     ssh_key: SshKey | None = None
     port: int
     settings: dict[str, str] = {}
@@ -52,7 +52,8 @@ class ClusterArchive(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def copy_states(clusters: Iterable[str], read_part: Callable[[str, int, int], Mapping[str, Any]]) -> list[CopiedState]:
-    """Have leaders copy their clusters. `read_part` answers CopyState for a cluster, a version and an offset."""
+    """Copy the state of each cluster from its leader. `read_part(cluster, version, offset)` returns the answer to
+    CopyState."""
     states = []
     # Cluster 0 last, and all others before the cluster that they are nested in, so that the list of clusters in its
     # state is never older than their copies.

@@ -29,12 +29,14 @@ from .settings import Settings
 
 ANSWER_S = 60.0
 LOCKED_TRIES, LOCKED_AGAIN_S = 12, 15.0
-"""The repository is locked while old backups of a volume are deleted."""
+"""How often, and at what interval, a locked repository is tried again. It is locked while old backups of a volume are
+deleted."""
 
 
 class Archiver(Actor):
-    """Each backup is a client of the clusters, in a thread that does not delay the end of the server. restic runs as
-    it does for the volumes of `runtime`, so both can share a repository."""
+    """Makes backups of the cluster. Each backup reads the clusters like a client, in a thread that does not delay the
+    server's exit. restic runs in the same way as for the volumes of `runtime`, so that cluster and volume backups can
+    share a repository."""
 
     def __init__(self, system: Live, settings: Settings, runtime: Runtime) -> None:
         super().__init__()

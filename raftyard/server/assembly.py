@@ -60,7 +60,7 @@ SLOTS = 100
 
 
 class Advice(NamedTuple):
-    """How errors end, in the terms of the command line or of a program."""
+    """The hints that end error messages, phrased either for the command line or for a program that embeds Raftyard."""
 
     other_port: str
     set_token: str
@@ -69,10 +69,11 @@ class Advice(NamedTuple):
 
 
 class Assembly:
-    """A running server. Raises CannotStart, and then leaves nothing behind.
+    """A running server. If it cannot start, it raises CannotStart and leaves nothing behind.
 
     It is one of several hosts if its data or the `order` says so. Without `has_ports`, it only has a WSGI application.
-    Port 0 selects a free one, and gives the nodes none. `simulated` replaces the usual virtual clock.
+    Port 0 selects a free port for the server, and opens none for the nodes. `simulated` replaces the usual virtual
+    clock.
     """
 
     def __init__(
@@ -255,7 +256,7 @@ class Assembly:
         )
 
     def _websites_with_dashboard(self) -> Websites | None:
-        """Add the dashboard, whose port is only known by now."""
+        """Return the settings for websites with the dashboard's route added, now that the server's port is known."""
         settings = self.settings
         websites = self.runtimes.websites
         if websites is None or not settings.dashboard_domain:

@@ -1,4 +1,4 @@
-"""The address that a host tells the others, from its settings, its data or its routes."""
+"""Determines the address that a host advertises to the others, from its settings, its data or its routes."""
 
 from __future__ import annotations
 
@@ -14,9 +14,12 @@ from .settings import Settings, peer_host
 
 
 def find_peer_host(settings: Settings, known: HostRecord | None, joins_at: str = "") -> str:
-    """Return the IP address for other hosts. `known` is this host in the log. Raises InvalidRequest.
+    """Return the IP address at which other hosts reach this one. `known` is this host's record in the log. Raises
+    InvalidRequest.
 
-    An address is only detected once. Otherwise, a booted snapshot would take the place of its original."""
+    An address is only detected once. Otherwise, a machine that is booted from a disk snapshot would take the place of
+    its original.
+    """
     found = peer_host(settings)
     if not found and known is not None:
         found = split(known.address)[0]

@@ -1,4 +1,4 @@
-"""What the cluster has agreed on about networks that span its hosts, for the container engines of this one."""
+"""Gives this host's container engines the cluster's agreed configuration of the networks that span its hosts."""
 
 from __future__ import annotations
 
@@ -39,8 +39,8 @@ from .wireguard_keys import key_pair
 
 _KEY_BYTES = 32
 _DEFAULT_RANGES = (Settings().stack_addresses, "10.128.0.0/10", "10.192.0.0/10", "172.24.0.0/13", "172.24.0.0/14")
-"""The candidates if STACK_ADDRESSES is not set. The first one is used that contains no host, and to which this machine
-has no route."""
+"""The candidate ranges if STACK_ADDRESSES is not set. The first range that contains no host, and to which this machine
+has no route, is used."""
 
 
 def connect_engines(
@@ -106,8 +106,12 @@ class HostNetworks:
         self._releasing: set[str] = set()
 
     def is_ready(self) -> bool:
-        """Check whether networks can be used yet. Hosts with an older version could not follow the log. Docker Desktop
-        and rootless engines may be unable to run the connector, which is not worth a warning on a laptop."""
+        """Check whether networks can be used yet. They cannot while any host has an older version, which could not
+        follow the log.
+
+        Nor are they used on a standalone Docker Desktop or rootless engine, which may be unable to run the connector.
+        On a laptop, that is not worth a warning.
+        """
         if self.is_standalone:
             return not self._apis[self._machine].publishes_at
         claim = ClaimAddresses(host="", network="", range="")

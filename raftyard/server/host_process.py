@@ -1,4 +1,4 @@
-"""The connections of one process to the other hosts of its cluster, and what it keeps of them. Needs pyzmq."""
+"""The connections of one process to the other hosts of its cluster, and what it stores about them. Needs pyzmq."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ JOIN_S = 60.0
 KEYS_KEPT = 1_000
 FORMER_KEPT = 3
 COPY_S = 1.0
-"""How long a host that has moved looks for another one with its identity before it starts."""
+"""How long a host whose address has changed looks for another host with its identity before it starts."""
 
 
 def new_secret() -> str:
@@ -91,7 +91,8 @@ class HostProcess:
             )
 
     def _changed(self) -> None:
-        """Store the table for the next start, and follow it even if the disk refuses that."""
+        """Handle a change of the host table: store it for the next start, and update the connections even if it cannot
+        be stored."""
         try:
             self.keep()
         except StorageBroken:
@@ -118,8 +119,8 @@ class HostProcess:
         )
 
     def _keys(self) -> tuple[str, ...]:
-        """Return the public keys of all hosts, including former ones, whose tokens still say to which cluster they
-        belong."""
+        """Return the public keys of all hosts. Former hosts are included, so that their join tokens can still be
+        recognized as this cluster's."""
         known = dict.fromkeys((*self._file.keys, *[host.key for host in self.table.hosts.all]))
         self._file = replace(self._file, keys=tuple(known)[-KEYS_KEPT:])
         return self._file.keys

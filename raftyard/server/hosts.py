@@ -1,4 +1,5 @@
-"""Whether this process is one of several hosts of a cluster: by its data, or because it founds or joins one now."""
+"""Decides whether this process is a host of a multi-host cluster: because its data says so, or because it is creating
+or joining one now."""
 
 from __future__ import annotations
 
@@ -48,9 +49,9 @@ class JoinFailed(CannotStart):
 
 
 def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder, tell: Tell) -> HostsFile:
-    """Handle `raftyard join` on a host that is already a member. Usually that is just its first command again, which
-    changes nothing. If all hosts have new addresses, the command of another host says where that host is now, and this
-    one learns about the rest from it."""
+    """Handle `raftyard join` on a host that is already a member. Usually the user has just repeated the original
+    command, which changes nothing. But if all hosts have new addresses, another host's join command says where that
+    host is now, and this host learns the other addresses from it."""
     from raftyard.actors.transport.joining import Token, ask_to_join
 
     token = Token.read(order.token)

@@ -22,8 +22,8 @@ from .setting_values import ALL_ADDRESSES
 
 FILE = ".https.pem"
 NAMES = "names: "
-"""What the first line of the file begins with. The names follow, so that they are known without reading the
-certificate."""
+"""The prefix of the file's first line, which lists the certificate's names so that they are known without parsing
+it."""
 BEGIN, END = datetime(2020, 1, 1, tzinfo=UTC), datetime(2120, 1, 1, tzinfo=UTC)
 """The period of validity, which is so long because clients compare the certificate itself. A machine that was off for
 years, or has a wrong clock, has to work, too."""

@@ -18,7 +18,8 @@ from raftyard.actors.storage.durable_files import PUBLIC, replace_file
 
 FILE = "id"
 EMPTY_ID = "id-is-empty"
-"""This file exists if the empty ID is the right one. Earlier versions continued with it after a power cut."""
+"""The name of a file that marks the empty ID as correct. Earlier versions continued with an empty ID after a power
+cut."""
 _ID = re.compile(r"[0-9a-f]{12}")
 _CREATED_LATER = ("replicas", "volumes", "connector", "images.json", "network.key", "output.sqlite")
 

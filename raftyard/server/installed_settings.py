@@ -12,7 +12,8 @@ from .setting_values import read_variables
 
 
 def settings_of_installed_server() -> dict[str, str]:
-    """Return its settings and its token. Empty if there is none, or this user may not read them."""
+    """Return the installed server's settings and its token. Empty if no server is installed, or this user may not read
+    them."""
     if not os.access(SETTINGS, os.R_OK):
         return {}
     settings = {name: value for name, value in read_variables(SETTINGS).items() if value}

@@ -1,5 +1,5 @@
-"""Whether other machines may send requests without encryption: only to installations that are older than HTTPS, whose
-clients may not know it."""
+"""Decides whether other machines may send requests without encryption. By default, only installations from before
+Raftyard had HTTPS allow that, because their clients may not support it."""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ Answer = dict[str, Any]
 
 
 _END_S = ANSWER_S + MAX_END_WAIT_S
-"""The patience of requests that may have to wait until the replicas of a cluster have ended."""
+"""The timeout for requests that may have to wait until the replicas of a cluster have ended."""
 
 
 class ActorClusters:
@@ -176,7 +176,7 @@ class ActorClusters:
     # -- requests -----------------------------------------------------------------------------------------------------
 
     def ask(self, cluster: str, message: Any, within_s: float = ANSWER_S) -> Any:
-        """Send a message to a cluster's front door, and return the answer."""
+        """Send a message to a cluster's actor, and return the answer."""
         try:
             return self._ask(cluster_actor(cluster), message, within_s)
         except _Gone:
@@ -206,7 +206,7 @@ def _no_cluster(cluster: str, known: Collection[str]) -> Problem:
 
 
 class _Starting(Unavailable):
-    """The front door of a cluster is being started."""
+    """The actor of a cluster is being started."""
 
 
 class _Gone(Exception):

@@ -14,7 +14,8 @@ from raftyard.actors.requests import ListClusters
 from raftyard.actors.runtimes.interface import EngineAway, Runtime
 
 WITHIN_S = 2.0
-"""Without a leader or an answer from an engine, the server stops after this time anyway."""
+"""How long the announcement may take. Without a leader or an answer from an engine, the server stops after this time
+anyway."""
 
 
 def announce_restart(system: Live, engines: Iterable[Runtime]) -> None:

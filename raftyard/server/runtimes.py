@@ -270,8 +270,8 @@ def _container_engines(
 
 
 def _make_private(data: Path) -> None:
-    """Remove access for others. Older versions created directories, which may contain secrets, that everyone could
-    read."""
+    """Make the clusters' directories accessible only to their owner. They may contain secrets, and older versions
+    created them readable by everyone."""
     for cluster in data.iterdir():
         if cluster.is_dir() and not cluster.name.startswith("."):
             cluster.chmod(0o700)

@@ -41,7 +41,7 @@ def has_pools(engine: Runtime | None) -> bool:
 
 
 def hand_over_stacks(system: Live) -> None:
-    """Block until other hosts have the stacks of this one, or cannot get them in time."""
+    """Hand this host's stacks over to other hosts. Blocks until they have taken over, or cannot do so in time."""
     done = Event()
     until_s = time.monotonic() + MAX_SHUTDOWN_S
     while not done.is_set() and time.monotonic() < until_s:

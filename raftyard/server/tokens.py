@@ -56,7 +56,8 @@ def stored_token(data: Path | None, port: int) -> tuple[str, Path]:
 def findable_token(token: str, data: Path | None, port: int) -> Iterator[None]:
     """Within this block, clients of the same user find the token by the port of the server, in any directory.
 
-    Only the server that listens on the port may enter it: otherwise, clients of that server would lose its token.
+    Only enter the block once this server listens on the port. Otherwise, it could overwrite the token of another server
+    that does.
     """
     known = _by_port(os.environ, port)
     process = os.getpid()
@@ -94,7 +95,8 @@ def _network() -> str:
 
 
 def _by_port(environ: Mapping[str, str], port: int, network: str | None = None) -> Path:
-    """Return the file for the server on this port of a network. Earlier versions did not distinguish networks."""
+    """Return the path of the token file for the server on this port, in a network namespace. Earlier versions did not
+    distinguish namespaces, which an empty `network` stands for."""
     state = environ.get("XDG_STATE_HOME") or Path(environ.get("HOME") or Path.home()) / ".local/state"
     network = _network() if network is None else network
     return Path(state) / "raftyard" / "-".join(filter(None, ("token", str(port), network)))

@@ -1,5 +1,5 @@
-"""Decides how a build reaches the cluster: by its name if a host's engine has built it, and otherwise as an upload,
-which services name by its ID."""
+"""Decides how a built image reaches the cluster. If a host's engine has built it, services refer to it by name.
+Otherwise it is uploaded, and they refer to it by ID."""
 
 from __future__ import annotations
 
@@ -33,7 +33,8 @@ if TYPE_CHECKING:
 
 
 class DeliveryOptions(NamedTuple):
-    """A preview uploads nothing. `tell` receives notes, and inside another program also the progress."""
+    """The options for delivering images. A preview uploads nothing. `tell` receives notes, and also the progress if
+    Raftyard is embedded in another program."""
 
     is_preview: bool = False
     tell: Callable[[str], None] = lambda _: None
@@ -50,7 +51,7 @@ class ImageDelivery:
         self._stack = stack
         self._options = options
         self.shared_builds: dict[str, str] = {}
-        """By their names: the exact images that were delivered without an upload, because a host has them."""
+        """The digest or ID of each image that needed no upload because a host already has it, by image name."""
 
     @property
     def platform(self) -> str:
@@ -131,7 +132,8 @@ class ImageDelivery:
         return pinned
 
     def _inspect_platform(self, name: str, image: dict[str, Any], platform: str) -> dict[str, Any] | None:
-        """Describe what an image has for another platform than its engine's own. None if it has nothing."""
+        """Inspect the variant of an image for a platform other than the engine's own. Returns None if the image has no
+        such variant."""
         from raftyard.actors.runtimes.containers.client.api import EngineFailure
         from raftyard.actors.runtimes.containers.client.sdk_internals import request
         from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
@@ -151,8 +153,8 @@ class ImageDelivery:
         return described | {"Id": image["Id"]} if is_for(described, platform) else None
 
     def _upload(self, name: str, image: dict[str, Any], service: str) -> str:
-        """Upload an image, and return its ID. The server is asked again first, because only the archive has the certain
-        ID: Podman may convert the image."""
+        """Upload an image, and return its ID. The server is first asked again what it has, because the ID is only
+        certain once the image is saved as an archive: Podman may convert it."""
         from .saved_image import save_image
         from .upload import upload_image
 
@@ -189,7 +191,8 @@ class ImageDelivery:
 
 
 def _known_id(image: dict[str, Any]) -> str:
-    """Return the digest of an image's configuration, unless only its archive has that."""
+    """Return the digest of an image's configuration, or an empty string if that can only be learned from its
+    archive."""
     if not is_in_containerd(image):
         return str(image["Id"])
     return str(((image.get("Descriptor") or {}).get("annotations") or {}).get("config.digest", ""))

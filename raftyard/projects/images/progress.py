@@ -11,7 +11,8 @@ _ERASE_LINE = "\r\x1b[K"
 
 
 class UploadProgress:
-    """Writes to standard error, unless `log` receives the lines, because the terminal belongs to another program."""
+    """Reports the progress of an upload on standard error. If the terminal belongs to another program, `log` receives
+    the lines instead."""
 
     def __init__(self, image: str, log: Callable[[str], None] | None = None) -> None:
         self._image = image

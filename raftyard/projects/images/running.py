@@ -1,4 +1,4 @@
-"""Keeps a deployment from replacing the images that run with others that the user has not asked for."""
+"""Keeps a deployment from replacing running images with images that the user has not asked for."""
 
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ def keep_pulled_images(
     deployed: DeployedServices,
     tell: Callable[[str], None],
 ) -> None:
-    """Remove `build` from the services that run a pulled image. Usually CI publishes it, and the checkout is old."""
+    """Remove `build` from the services that run a pulled image. Such an image is usually published by CI, and the local
+    checkout is out of date."""
     named = {
         name: service
         for name, service in active_services(document).items()
@@ -47,14 +48,15 @@ def _runs_pulled_image(delivery: ImageDelivery, name: str, deployed: Mapping[str
 
 
 def keep_build_mark(service: dict[str, Any], deployed: Mapping[str, Any]) -> None:
-    """Give a service the mark with which it runs, because another one would replace its replicas."""
+    """Keep the build mark (`force_update`) with which a service is deployed, because a different mark would replace its
+    replicas."""
     if mark := deployed.get("spec", {}).get("force_update"):
         service["x-raftyard"] = {"force_update": mark} | (service.get("x-raftyard") or {})
 
 
 def keep_rolled_back_builds(deployed: DeployedServices, services: Mapping[str, Any]) -> bool:
-    """Keep services with the same image from following its name, if a rollback has left that with the rejected build.
-    Returns whether it has. The hosts still notice a newer one."""
+    """Keep the deployed build of services that share an image, if a rollback has left the image's name pointing at the
+    rejected build. Returns whether that is the case. The hosts still notice a newer build."""
     images = {name: service["spec"].get("image") for name, service in deployed.items()}
     same = [name for name, service in services.items() if images.get(name) == service["image"]]
     if not any(deployed[name].get("has_rejected_image") for name in same):
@@ -65,8 +67,8 @@ def keep_rolled_back_builds(deployed: DeployedServices, services: Mapping[str, A
 
 
 def replace_undone_build(client: Client, stack: str, services: Mapping[str, Any]) -> bool:
-    """Give services their last build if the one on this machine has been rolled back, and return whether it has. For an
-    upload, or after `down`, only the releases know this."""
+    """If the build on this machine has been rolled back, give the services their last deployed build instead, and
+    return True. For an uploaded image, or after `down`, only the stack's releases record the rollback."""
     try:
         known = client.ask("GET", f"stacks/{stack}/releases").get("builds", {})
     except (Conflict, NotFound, NotPermitted, TooOld):

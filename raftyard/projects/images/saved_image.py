@@ -28,7 +28,8 @@ _FASTEST = 1
 
 
 class SavedImage:
-    """The `inspected` image in an archive, which can also have it for other platforms. Raises ProjectError."""
+    """The `inspected` image in an archive from `docker save`, which may also contain its variants for other platforms.
+    Raises ProjectError."""
 
     def __init__(self, name: str, archive: IO[bytes], inspected: dict[str, Any]) -> None:
         self.name = name
@@ -96,7 +97,8 @@ class SavedImage:
 
 
 def _is_config_of(inspected: dict[str, Any], config: dict[str, Any]) -> bool:
-    """Compare the layers and the platform: an image that only copies files has the same layers on all platforms."""
+    """Check whether a configuration belongs to the inspected image. The platform is compared as well as the layers,
+    because an image that only copies files has the same layers on all platforms."""
     layers = tuple(config.get("rootfs", {}).get("diff_ids") or ())
     if layers != layers_of(inspected):
         return False

@@ -37,7 +37,8 @@ def upload_image(
 def _send_layers(
     client: Client, path: str, service: str, image: SavedImage, first: int, progress: UploadProgress
 ) -> bool:
-    """Return whether the image is loaded, or False if the server needs the lower layers, too."""
+    """Upload the layers from position `first` on. Returns True once the image is loaded, or False if the server needs
+    the lower layers, too."""
     sizes = image.measure_layers(first)
     announced = {"service": service, "config": b64encode(image.config).decode(), "layer_sizes": sizes}
     begun = next(poll(partial(client.ask, "POST", path, announced)))  # A repetition replaces the earlier upload.
@@ -57,7 +58,7 @@ def _send_layers(
 
 
 def _send_part(client: Client, path: str, part: bytes) -> Answer:
-    """Repeat the request while the connection is lost, or the server is busy."""
+    """Send one part of an upload. The request is repeated while the connection is lost, or the server is busy."""
     return next(poll(partial(client.ask, "PUT", path, part)))
 
 
