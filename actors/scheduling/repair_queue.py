@@ -15,20 +15,19 @@ SLICE_TASKS = 40_000
 """The maximum size of a plan, which can be applied in a few milliseconds."""
 SLICE_WORK = 50_000
 A_SERVICE = 2_000
-"""The maximum number of nodes and replicas that a plan examines, and the additional cost of each service, in the same
-unit."""
+"""SLICE_WORK is the maximum number of nodes and replicas that a plan examines. A_SERVICE is the additional cost of each
+service, in the same unit."""
 A_LOOK = 30
 """The cost of finding out that a service no longer needs a repair."""
 
 
 class RepairQueue:
-    """Plans repairs for all services that are not in their desired state, by priority and age. Once all were examined
-    and nothing can be done, this pauses until the state changes.
+    """Plans repairs for all services that are not in their desired state, by priority and age. Once all have been
+    examined and nothing can be done, the queue pauses until the state changes.
 
-    Changes may affect services that were already examined, and the highest priority must come first. After a
-    change, this therefore starts again from the beginning. If the state changes all the time, each pass examines at
-    least twice as many services as the previous one until it reaches the end, so that the last ones are considered as
-    well.
+    A change may affect services that were already examined, and the highest priority must come first, so each change
+    starts a new pass from the beginning. If the state keeps changing, each pass examines at least twice as many
+    services as the previous one, until a pass reaches the end. This way, the last services are considered as well.
     """
 
     def __init__(self) -> None:
@@ -37,7 +36,7 @@ class RepairQueue:
         self._next = 0
         """The position at which the next plan starts."""
         self._fewest = 0
-        """The number of services to examine before this may start again."""
+        """The number of services to examine before a new pass may begin."""
         self._is_outdated = False
         """Whether anything has changed since the start of the pass."""
         self._index = -1
@@ -61,7 +60,7 @@ class RepairQueue:
     def next_plan(
         self, state: ClusterState, now_ms: int, scores: Scores, restraint: Restraint = NO_RESTRAINT
     ) -> tuple[Plan | None, bool]:
-        """(the next plan or None, whether there are more services to examine)."""
+        """Return the next plan or None, and whether there are more services to examine."""
         if state.applied_index != self._index:
             self._index, self._is_outdated = state.applied_index, True
         if self._is_outdated and (self._is_at_end or self._next >= self._fewest):

@@ -49,7 +49,8 @@ def decide_replacement(service: Service) -> Replacement:
 
 
 def can_run_twice(spec: ServiceSpec, owner: Owner) -> bool:
-    """Check a spec that has not been deployed for what `Replacement.runs_once` would say."""
+    """Check whether two replicas of an undeployed spec can run side by side. This is the opposite of what
+    `Replacement.runs_once` would say."""
     return not (_why_never_starts_first(spec, describe_data(spec, owner)) or _why_not_beside_predecessor(spec))
 
 
@@ -60,7 +61,7 @@ def _choose_order(stated: str, *, has_canary: bool, is_possible: bool) -> Order:
 
 
 def _why_never_starts_first(spec: ServiceSpec, data: ServiceData) -> str:
-    """Name what even `order: start-first` cannot overrule. Empty if there is nothing."""
+    """Give a reason to stop first that even `order: start-first` cannot overrule. Empty if there is none."""
     if spec.is_global:
         return "it has one replica on each node"
     if spec.is_job:
@@ -113,7 +114,7 @@ def _why_no_overlap_by_default(service: Service) -> str:
 
 
 def _why_irreversible(spec: ServiceSpec, data: ServiceData) -> str:
-    """Say why the previous version of a service without a canary must not return unasked."""
+    """Say why a service without a canary must not be rolled back automatically. Empty if it may be."""
     if spec.is_job:
         return "it is a job, whose previous version would run again"
     if data.outlives_replica:

@@ -22,11 +22,12 @@ from .unfinished_starts import spared_by_rollback
 
 
 class UpdateStep(msgspec.Struct, frozen=True, kw_only=True):
-    """The next step: these tasks leave. `in_turn` are all tasks to be replaced, in order. With start-first, there may
-    be `extra` replicas in addition to the desired number, and `starts` of them start now.
+    """The next step of an update. `leaves` are the tasks that leave now, and `in_turn` all tasks that are still to be
+    replaced, in order. With start-first, there may be `extra` replicas in addition to the desired number, and `starts`
+    of them start now.
 
-    With stop-first, the tasks that leave also depend on the room for new ones: `at_most` of those in turn leave now,
-    minus the `missing` replicas that can be placed.
+    With stop-first, the tasks that leave also depend on the room for new ones: up to `at_most` tasks of `in_turn` leave
+    now, minus as many of the `missing` replicas as can be placed.
 
     may_stop_first: start-first is only a default, so old replicas make room if there is none. beside: the old replicas
     next to which a canary should start.
@@ -115,8 +116,9 @@ def _in_order(state: ClusterState, record: ServiceRecord, old: Tasks, visits: Ma
 
 
 def outdated(state: ClusterState, record: ServiceRecord, tasks: Tasks) -> Tasks:
-    """Select the tasks of another template that can be replaced. A global service's replicas cannot while their nodes
-    are paused or broken. Replicas with data keep running on a broken node, where no successor could start."""
+    """Select the tasks of another template that can be replaced. A global service's replicas cannot be replaced while
+    their nodes are paused or broken. Replicas with data keep running on a broken node, where no successor could
+    start."""
     old, table = tasks.not_of_version(record.template), state.node_table()
     if table.unwell and state.service_table().all[record.number].is_bound_to_data:
         old = old.on(~table.with_health("broken"))

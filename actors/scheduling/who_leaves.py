@@ -4,9 +4,9 @@ constraints, or has a GPU model that the service does not list.
 Replicas of a start-first service leave a draining node once their replacements run, if there is room for these.
 Global services, such as agents that collect logs, leave it last.
 
-With a limit on parallel moves, at most this many replicas of a service move at the same time until the deadline. Up
-to the same number of slots that wait for their restart do not count as moving. Beyond that, they may be failing
-because of their new nodes.
+With a limit on parallel moves, at most this many replicas of a service move at the same time until the deadline. Up to
+the same number of slots that wait for their restart do not count as moving. Any further such slots do count, because
+they may be failing on account of their new nodes.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class WhoLeaves:
         self._tasks, self._alive = tasks, alive
 
     def now(self, places: Callable[[], int]) -> Tasks:
-        """The replicas that leave now. places: how many new ones could be placed immediately."""
+        """Select the replicas that leave now. `places` returns how many new replicas could be placed immediately."""
         nodes, spec, alive = self._nodes, self._spec, self._alive
         unfit, draining = self._on_other_gpus() | self._missed_update(), self._have_to_move()
         chosen = alive.on(~nodes.suitable(spec)) | unfit
@@ -84,7 +84,8 @@ class WhoLeaves:
         return self.explain(self._have_to_move() | (self._forbidden() if self._starts_first() else NO_TASKS))
 
     def _exclusions(self) -> Iterator[tuple[Tasks, Callable[[tuple[str, ...]], reasons.Reason]]]:
-        """Yield the replicas that each rule excludes, and how to state that for their nodes."""
+        """For each rule, yield the replicas that it excludes, and a function that builds the reason from the names of
+        their nodes."""
         nodes, alive, placement = self._nodes, self._alive, self._spec.placement
         yield self._have_to_move(), reasons.NodesDrained
         for rule in placement.constraints:

@@ -45,7 +45,7 @@ class DriverReport(msgspec.Struct, frozen=True, kw_only=True):
     """The ID of the group that the member belongs to, or empty."""
     said: MemberState
     streams: bool = False
-    """Whether a standby hears from its primary."""
+    """Whether a standby is streaming from its primary."""
     copies: bool = False
     """Whether a standby is making a full copy."""
     lags: tuple[tuple[int, int], ...] = ()

@@ -1,4 +1,5 @@
-"""What a leader tells the members of a group, and what it decides from their reports. Knows nothing of PostgreSQL."""
+"""Computes the leader's orders for the members of a group, and its decisions from their reports. Nothing here is
+specific to PostgreSQL."""
 
 from __future__ import annotations
 
@@ -23,7 +24,8 @@ class MemberState(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Order(msgspec.Struct, frozen=True, array_like=True):
-    """What a member should be. It ignores orders for another disk, or for an epoch below the highest it has stored.
+    """An order that tells a member which role to take. A member ignores orders for another disk, or for an epoch below
+    the highest that it has stored.
 
     found: create or adopt the data, and then serve alone in epoch 0, or be sealed in a later one.
     """

@@ -1,4 +1,4 @@
-"""Which members of a database should not be its primary, and which should go to another host."""
+"""Finds the members of a database that should not be its primary, and the members that should move to another host."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which changes of a database keep its new members from reaching the old ones."""
+"""Detects the changes of a database that would prevent its new members from reaching the old ones."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ _PORT_FLAG = re.compile(r" (?:-p ?|(?:-c|--)?port=)(\d{1,5})")
 
 
 def must_restart_together(old: ServiceSpec, new: ServiceSpec) -> bool:
-    """Check whether members with these specs have other networks or ports. Members whose volume moves are replaced in
-    turn all the same, because they may start without data."""
+    """Check whether old and new members must restart together, because their networks or ports differ. If the location
+    of their data changes too, members are still replaced one at a time, because they may start without data."""
     if not old.standbys or (volume_target(old), old.env.get("PGDATA")) != (volume_target(new), new.env.get("PGDATA")):
         return False
     return (sorted(old.networks), _port(old)) != (sorted(new.networks), _port(new))

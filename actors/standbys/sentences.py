@@ -22,7 +22,7 @@ _DOINGS = {
     "down": ("is down", "are down"),
     "silent": ("does not respond", "do not respond"),
 }
-"""What one node does, and what several do."""
+"""For each activity or trouble, the wording for one node and for several."""
 
 
 def causes(members: Sequence[Member]) -> str:
@@ -48,7 +48,7 @@ def _doing_of(member: Member) -> str:
 
 
 def find_update_delay(database: Condition) -> UpdateWaitsForStandbys | None:
-    """Find the standbys because of which no further member is replaced."""
+    """Find the standbys that hold up an update, so that no further member is replaced."""
     why = causes(database.missing_standbys)
     return UpdateWaitsForStandbys(why) if why and database.is_served else None
 

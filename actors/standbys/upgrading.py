@@ -1,4 +1,4 @@
-"""What a leader tells the old and the new members during a major upgrade, and what it makes of their reports."""
+"""Adapts the leader's orders to the old and the new members during a major upgrade, and interprets their reports."""
 
 from __future__ import annotations
 
@@ -32,7 +32,8 @@ class UpgradeWatch:
         return (report.said.epoch, report.upgrade) == (group.epoch, self._sharing)
 
     def adapt_order(self, service: str, given: MemberOrder) -> MemberOrder:
-        """Change an order for any database. The successor never gets `found`, which would create an empty one."""
+        """Adapt an order to the upgrade, if it is for the old or the new database. The successor never gets `found`,
+        which would create an empty database."""
         if service == self.upgrade.service and given.order.verb == "lead":
             return replace(given, upgrade=self._sharing)
         if service != self.upgrade.successor or (self.upgrade.refuses_clients and given.order.verb != "found"):

@@ -55,11 +55,11 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
     is_served: bool = False
     """Whether clients can commit."""
     is_complete: bool = False
-    """Whether they still could after the failure of any host."""
+    """Whether clients could still commit after the failure of any one host."""
     founder: int | None = None
     """The only member that can be elected so far."""
     is_alone: bool = False
-    """Whether the primary needs no standby to commit, because they are copying it for the first time."""
+    """Whether the primary needs no standby to commit, because the standbys are making their first copy."""
     is_starting: bool = False
     """Whether it is too early to expect a primary."""
     has_backups: bool = False
@@ -73,7 +73,7 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_known(self) -> bool:
-        """Whether the activity of all members is known. It is not for a moment after the cluster has elected a
+        """Whether the activity of all members is known. This is briefly false after the cluster has elected a new
         leader."""
         return all(member.activity != "unknown" for member in self.members)
 

@@ -1,4 +1,5 @@
-"""What a leader makes of the members of one database over time: when to replace the primary, and who is told first.
+"""Tracks the members of one database over time, so that the leader can decide when to replace the primary, and which
+member gets its order first.
 
 Nothing here is needed for safety. A wrong suspicion costs a pause, never data.
 """
@@ -20,8 +21,8 @@ SILENT_MS = 2_000
 HANGS_MS = 20_000
 """A primary is also replaced if its container runs, but its driver has said nothing for this long."""
 UNREACHED_MS = {"serving": 4_000, "leading": 15_000}
-"""A primary is also replaced if it is in this state, and neither standby has heard from it for this long although both
-try."""
+"""A primary is also replaced if neither standby has heard from it for this long, although both are trying. The time
+depends on the primary's state."""
 RECOVERS_MS = 4_000
 """A primary is also replaced if its server has crashed, and has not recovered within this time. If it recovers sooner,
 it needs no new copy."""
@@ -64,7 +65,7 @@ class Watch:
         self.since_ms = now_ms
         """Silence before this time does not count."""
         self.election_reason = ""
-        """Why the last decision to begin an election was made."""
+        """The reason for the most recent decision to begin an election."""
         self._heard: dict[int, _Heard] = {}
         self._election = (-1, now_ms)
         """The last epoch that was seen without a primary, and since when."""
@@ -72,7 +73,7 @@ class Watch:
         self._avoided: int | None = None
         """The primary that the current election should replace."""
         self._reached_ms = now_ms
-        """When there was last no sign that the standbys cannot reach the primary."""
+        """The last time at which the standbys showed no sign of being cut off from the primary."""
         self._crashed = (-1, now_ms)
         """The last epoch in which the primary's server was seen to have crashed, and since when."""
         self._failures: dict[int, tuple[int, int]] = {}
@@ -105,7 +106,7 @@ class Watch:
         return report if report is not None and report.group == self.database.id else None
 
     def streaming(self, now_ms: int) -> list[int]:
-        """List the standbys that hear from the current primary."""
+        """List the standbys that are streaming from the current primary."""
         reports = {member: self.report(member, now_ms, 2 * SILENT_MS) for member in range(MEMBERS)}
         epoch = self.database.group.epoch
         return [
@@ -122,7 +123,8 @@ class Watch:
         return primary.commits and both_stream and self.database.rebuilding is None
 
     def data_mount(self, now_ms: int) -> str:
-        """Return where a member has its data instead of the named volume. That only ends once all have moved it."""
+        """Return the mount in which a member keeps its data instead of the named volume, or an empty string. The mount
+        is reported until all members have moved their data."""
         if self.database.group.founder is not None:
             return ""  # A founder refuses such a mount, and keeps its data if the standbys are removed again.
         mounts = [heard.status.data_mount for heard in self._heard.values()]
@@ -164,7 +166,7 @@ class Watch:
             self._unfit = None
 
     def _why_unable(self, primary: int, now_ms: int, *, is_paused: bool) -> str:
-        """Say why a running primary cannot commit. Empty unless the standbys could do without it."""
+        """Say why a running primary cannot commit. Empty if it can, or if the standbys could not take over from it."""
         if self._is_unreached(primary, now_ms, is_paused=is_paused):
             return "no standby can reach its primary"
         epoch = self.database.group.epoch
@@ -289,8 +291,8 @@ class Watch:
         return report is not None and report.commits and any(member in others for member, _ in report.lags)
 
     def _stops_first(self, now_ms: int) -> int | None:
-        """Find a former primary that still answers. If the standbys receive everything from it, it needs no new
-        copy."""
+        """Find a former primary that still answers, and should therefore stop before the standbys get their orders. If
+        they receive all of its data first, it needs no new copy."""
         group = self.database.group
         if group.primary is not None:
             return None

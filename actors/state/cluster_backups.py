@@ -12,7 +12,8 @@ from .values.records import Outcome
 
 
 def record_backup(tables: ClusterTables, change: Change, command: RecordClusterBackup) -> Outcome:
-    """Record an attempt. New settings only take effect with a backup, so a mistake never ends backups that work."""
+    """Record an attempt to back up the cluster. New settings only take effect once a backup with them has succeeded, so
+    a mistake cannot disable working backups."""
     tables.backup_key = tables.backup_key or command.ssh_key
     known, settings = tables.cluster_backups, command.settings
     is_current = known is not None and known.settings == settings

@@ -24,7 +24,8 @@ from .values.slices import finished
 from .values.task_states import TaskState
 
 _CACHES = ("_attributes", "_allowed")
-"""Columns of the table of nodes that are replaced instead of modified, so that both can share them."""
+"""The caches of the node table. Their columns are replaced instead of modified, so the copy and the original can share
+them."""
 
 
 def fork(state: ClusterState) -> ClusterState:
@@ -108,7 +109,7 @@ def _copy_volumes(before: VolumeTable, tables: ClusterTables) -> VolumeTable:
 
 
 def _own(value: Any) -> Any:
-    """The object or, if it can change, a copy. Immutable values, tuples and texts are shared.
+    """Return a copy of a mutable object, or else the object itself. Immutable values, tuples and strings are shared.
 
     This does not depend on names, so new columns of a table are copied automatically.
     """
@@ -133,7 +134,8 @@ _PLAIN = (int, str, bytes, float, tuple, frozenset, type(None))
 
 
 def _holds_more(table: dict[Any, Any] | list[Any]) -> bool:
-    """Whether the items have to be examined. All items of a table have the same type."""
+    """Whether the items of a container are mutable, and so have to be copied too. Only the first is checked, because
+    all items have the same type."""
     first = next(iter(table.values() if isinstance(table, dict) else table), None)
     if isinstance(first, msgspec.Struct):
         return not first.__struct_config__.frozen

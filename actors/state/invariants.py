@@ -50,7 +50,8 @@ def _check_capacity(tables: ClusterTables, wanted: Rows) -> None:
 
 
 def _check_devices(tables: ClusterTables, wanted: Rows) -> None:
-    """The devices of each task were selected. `_check_capacity` covers how much of them is in use."""
+    """Check that devices have been selected for each task with GPUs. `_check_capacity` checks how much of them is in
+    use."""
     kinds = [tables.needs.all[kind] for kind in distinct(tables.tasks.needs[wanted])]
     assert not any(kind.gpus for kind in kinds), "a task has devices that were never chosen"
 

@@ -28,11 +28,11 @@ from .values.records import Outcome, Refused
 MOST_RECEIVERS = 20
 MOST_TOLD = 200
 MOST_WAITING = 50
-"""The maximum number of notifications that somebody has not got yet. After that, the oldest is dropped."""
+"""The maximum number of notifications that have not reached all receivers. Beyond that, the oldest is dropped."""
 RETURNS_MS = 3_600_000
 LONGEST_CALM_S = 3_600
-"""If a problem comes back within an hour, it must be gone for twice as long as the last time, up to this limit. So a
-problem that comes and goes causes a few notifications, instead of a whole night of them."""
+"""The upper limit for how long a problem must be gone before it counts as over. That time doubles whenever the problem
+comes back within an hour, so a flapping problem causes a few notifications instead of a whole night of them."""
 EXPLAINED = 10
 """The maximum number of problems in a notification that have their reason and output."""
 

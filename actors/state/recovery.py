@@ -1,4 +1,4 @@
-"""Changes a copied state so that a single process can continue with it, which founds a cluster on new hosts."""
+"""Adapts a copied state so that a single process can continue with it, and found a cluster on new hosts."""
 
 from __future__ import annotations
 
@@ -30,10 +30,13 @@ from .volumes.missing_data import find_waiting
 def keep_one_host(
     state: ClusterState, clusters: Collection[str], replicas: Sequence[AddNode] = (), *, awaits_data: bool = False
 ) -> tuple[NodeRecord, ...]:
-    """Forget all hosts, so that they have no access, and return the nodes that remain: those on the host of the first
-    one. Others begin anew with the hosts that will join. The nodes of a nested cluster are these `replicas` of its
-    service, which may be new. Of further clusters, only `clusters` are kept. With `awaits_data`, no named volume or
-    directory starts empty, even if it has no backups."""
+    """Forget all hosts, so that they lose their access, and return the nodes that remain: the nodes on the same host as
+    the first node. All other nodes are created anew by the hosts that join later.
+
+    For a nested cluster, `replicas` are the replicas of its service that become its nodes, and may be new. Of the
+    further clusters, only `clusters` are kept. With `awaits_data`, no named volume or directory starts empty, even if
+    it has no backups.
+    """
     nodes, volumes = state._tables.nodes, state._tables.volumes
     for upgrade in state.upgrade_table().active():
         # Its volume stays, because the upgrade may have been completed after this state was saved.
@@ -124,12 +127,13 @@ def share_labels(state: ClusterState) -> None:
 
 
 def continue_backups(state: ClusterState, backups: ClusterBackups, key: SshKey | None) -> None:
-    """Add what a state lacks about the backup that contains it."""
+    """Add the record of the backup that the state was restored from, which the state itself cannot contain, and the
+    backup key if it has none."""
     state._tables.cluster_backups, state._tables.backup_key = backups, state._tables.backup_key or key
 
 
 def move_repository(state: ClusterState, former: str, current: VolumeBackup) -> None:
-    """Let volumes find their repository with the address and the credentials that it has now."""
+    """Point the backups that use the `former` repository to its current address and credentials."""
     access = {"to": current.to, "password": current.password, "env": current.env}
 
     def move_backups(spec: ServiceSpec) -> ServiceSpec:
@@ -142,7 +146,8 @@ def move_repository(state: ClusterState, former: str, current: VolumeBackup) -> 
 
 
 def rewrite_specs(state: ClusterState, rewrite: Callable[[ServiceSpec], ServiceSpec]) -> None:
-    """Adapt all services to a restored cluster, also in releases and removals, so that no rollback undoes that."""
+    """Apply `rewrite` to the specs of all services in a restored cluster. This includes releases and removed services,
+    so that no rollback undoes the change."""
     for service in state._tables.services:
         service.spec = rewrite(service.spec)
     state._tables.releases.rewrite_specs(rewrite)
@@ -152,7 +157,8 @@ def rewrite_specs(state: ClusterState, rewrite: Callable[[ServiceSpec], ServiceS
 
 
 def _to_be_listed(record: BackupRecord, rules: int) -> BackupRecord:
-    """The repository may have newer backups. If it had any, it must not be taken for a new one."""
+    """Mark a backup record so that its repository is listed again, because that may have newer backups. A repository
+    that had backups must not be mistaken for a new one."""
     record = msgspec.structs.replace(record.with_other_data(), job=None, ended_ms=0)
     if rules < Rules.VOLUMES_WAIT_FOR_BACKUPS:
         return msgspec.structs.replace(record, snapshots=None)

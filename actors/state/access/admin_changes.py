@@ -1,4 +1,5 @@
-"""Tokens for single stacks may leave what needs the right admin as it is, but cannot add, change or remove it."""
+"""Ensures that a token for single stacks cannot add, change or remove anything that needs the right admin. It may leave
+such parts as they are."""
 
 from __future__ import annotations
 
@@ -47,7 +48,8 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
 
 
 def _with_backup_additions(before: Specs, after: Specs) -> Specs:
-    """Let any deployment fill in what the stored backup settings leave open. That never makes a backup worse."""
+    """Add to the deployed specs the backup settings that the deployment only fills in, so that they do not count as
+    changes. Any deployment may fill in what the stored settings leave open, because that never makes a backup worse."""
     wanted = [backup for spec in after.values() for backup in spec.backups]
     if not wanted:
         return before
@@ -78,15 +80,16 @@ def _check_machine_mounts(before: Specs, after: Specs) -> None:
 
 
 def _without_sent_files(spec: ServiceSpec, wanted: ServiceSpec | None) -> ServiceSpec:
-    """Omit the read-only files of the host that configs replace. That is how a token delivers edits of them."""
+    """Return the spec without the read-only mounts of host files that the wanted spec replaces with configs. That is
+    how a token delivers edited versions of these files."""
     sent = {config.target for config in wanted.configs} if wanted is not None else set()
     files = [mount for mount in spec.volumes if mount.type == "bind" and mount.read_only and mount.target in sent]
     return replace(spec, volumes=tuple([mount for mount in spec.volumes if mount not in files]))
 
 
 def _check_nested_mounts(before: Specs, after: Specs) -> None:
-    """Raise Refused if a service changes that can replace the source of another mount by a symbolic link. Hosts look
-    for such links, but a program could create one between that check and the mount."""
+    """Raise Refused if the deployment changes a service that could replace the source of another mount with a symbolic
+    link. Hosts check for such links, but a program could create one between that check and the mount."""
     binds = [mount for spec in before.values() for mount in spec.volumes if mount.type == "bind"]
     sources = sorted({normalized(mount.source) for mount in binds})
     for name, spec in before.items():
@@ -143,8 +146,9 @@ def _runs_the_same(first: ServiceSpec, other: ServiceSpec) -> bool:
 
 
 def _parts(specs: Specs) -> dict[tuple[str, AdminPart], tuple[str, AdminPart]]:
-    """Each with its service. Backups belong to a volume, whichever service has their settings, unless they run a
-    command there."""
+    """Collect the admin parts of these specs, each with the name of its service. The key also includes the service,
+    except for backups: they belong to a volume, whichever service has their settings, unless they run a command in that
+    service."""
     parts = [(name, part) for name, spec in specs.items() for part in admin_parts(spec, specs)]
     return {("" if part.is_of_stack else name, part): (name, part) for name, part in parts}
 

@@ -1,7 +1,7 @@
 """The parts of a spec that need the right admin, because they reach what belongs to the machine or to another stack.
 
-Every field of a spec has an entry here. The entries decide what log entries mean, so another one for an existing field
-needs new rules (`state/rules.py`).
+Every field of a spec has an entry here. The entries decide what log entries mean, so changing the entry of an existing
+field needs new rules (`state/rules.py`).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ CAPABILITIES = frozenset(
     "AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE NET_RAW SETFCAP SETGID SETPCAP SETUID "
     "SYS_CHROOT".split()
 )
-"""Containers have these without asking for them."""
+"""The capabilities that containers have by default."""
 _OVER_THE_MACHINE = frozenset("ALL BPF DAC_READ_SEARCH SYS_ADMIN SYS_BOOT SYS_MODULE SYS_RAWIO".split())
 _WITHOUT_SECRETS = ("/usr", "/lib", "/var/log", "/etc/ssl/certs", "/etc/passwd", "/etc/group", "/etc/hosts", "/etc/TZ")
 """Parts of the system that give nothing away if they are mounted read-only."""
@@ -33,9 +33,13 @@ _LOCAL_LOG_OPTIONS = "max-size max-file compress mode max-buffer-size tag labels
 
 
 class AdminPart(NamedTuple):
-    """text: as the end of a sentence about its service. settings: all of them, encoded. controls_machine: whoever
-    chooses the program of such a replica can do anything on its host. is_of_stack: it does not matter which service
-    has it. is_reference: it names a service, which may have left the stack, so anybody may remove it."""
+    """A part of a spec that needs the right admin.
+
+    `text` describes the part, as the end of a sentence about its service. `settings` contains all its settings,
+    encoded. `controls_machine` means that whoever chooses the program of such a replica can do anything on its host.
+    `is_of_stack` means that it does not matter which service has the part. `is_reference` means that the part names a
+    service; that service may have left the stack, so anybody may remove the part.
+    """
 
     text: str
     settings: bytes = b""
@@ -88,7 +92,7 @@ def _volume(mount: Mount) -> str:
 
 
 def _is_of_system(mount: Mount) -> bool:
-    """Whether it is a socket or a directory of the operating system."""
+    """Whether the mount is a socket or a directory of the operating system."""
     if mount.type != "bind" or is_data(replace(mount, read_only=False)):
         return False
     return not (mount.read_only and any(contains(path, normalized(mount.source)) for path in _WITHOUT_SECRETS))
@@ -109,7 +113,8 @@ def _network(name: str, network: Network) -> str:
 
 
 def _network_mode(spec: ServiceSpec, stack: Stack) -> Parts:
-    """The network of another service is only the stack's own if that service has no other."""
+    """Yield the network mode if it needs an administrator. Sharing the network of another service of the stack is
+    allowed, provided that this service only uses the stack's own networks."""
     kind, _, name = spec.network_mode.partition(":")
     other = stack.get(name) if kind == "service" else None
     is_own = other is not None and other.network_mode in ("", "none") and not any(_networks(other, stack))
@@ -137,7 +142,7 @@ def _placement(spec: ServiceSpec, stack: Stack) -> Parts:
 
 
 def _container_labels(spec: ServiceSpec, _: Stack) -> Parts:
-    """Raftyard recognizes its own containers by theirs."""
+    """List the labels with Raftyard's prefix, by which it recognizes its own containers."""
     for name, value in spec.container_labels.items():
         if name.startswith(OWN_LABELS):
             yield AdminPart(f"has the label {name}", _encoded(value))
@@ -175,7 +180,8 @@ def _priority(spec: ServiceSpec, _: Stack) -> Parts:
 
 
 def _logging(spec: ServiceSpec, _: Stack) -> Parts:
-    """The engine sends logs from the network of the machine. Options also apply to the daemon's default driver."""
+    """List the log settings that need an administrator, because the engine sends logs from the machine's network.
+    Options count even without a driver, because they also apply to the daemon's default driver."""
     logging = spec.logging
     destination = {name: value for name, value in logging.options.items() if name not in _LOCAL_LOG_OPTIONS}
     if logging.driver not in ("", JSON_FILE, "local", "none"):
@@ -244,5 +250,5 @@ CHECKED: dict[str, Callable[[ServiceSpec, Stack], Parts]] = {
 }
 """Fields whose values are judged one by one."""
 REFUSED = frozenset({"privileged", "devices", "pid", "group_add", "cluster", "container_name"})
-"""Fields that need the right admin. So do fields that are missing here."""
+"""Fields that always need the right admin. So does any field that is in neither FREE nor CHECKED."""
 _DEFAULTS = {field.name: getattr(ServiceSpec(), field.name) for field in msgspec.structs.fields(ServiceSpec)}

@@ -13,7 +13,8 @@ from ..tables.services import Service
 
 
 def of_administrators(services: Iterable[Service]) -> dict[str, tuple[str, Domain]]:
-    """Find the guarded domains whose guards no stack's token has set. Each comes with its service, by digest."""
+    """Find the guarded domains whose guards were not set by a stack's token. Returns (service name, domain) by the
+    digest of the guard."""
     return {
         digest: (service.name, domain)
         for service in services

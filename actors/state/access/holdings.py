@@ -1,5 +1,5 @@
-"""What services hold of the things that all stacks and clusters of a server share: volumes, networks, ports and
-domains."""
+"""Lists the volumes, networks, ports and domains that services hold. These names are shared by all stacks and clusters
+of a server."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ def names_of(spec: ServiceSpec, stack: str) -> list[Holding]:
 
 
 def addresses_of(spec: ServiceSpec) -> list[Holding]:
-    """The ports and domains of a service. A port counts at all addresses, because the more specific one would get the
-    connections, and a domain with all its paths."""
+    """List the ports and domains that a service holds. A port is held at all IP addresses, because a binding to a more
+    specific address would take its connections. A domain is held with all its paths."""
     ports = [Holding("port", f"{port.published}/{port.protocol}", True) for port in spec.ports if port.published]
     return ports + [Holding("domain", domain.name.lower(), True) for domain in spec.domains]
 
@@ -49,7 +49,8 @@ def holdings_of(spec: ServiceSpec, stack: str) -> list[Holding]:
 
 
 class Taken:
-    """Holdings, of which it can be asked whether one has anything in common with another."""
+    """A set of holdings. `holding in taken` checks whether a holding overlaps with any of them, including by a
+    pattern."""
 
     def __init__(self, holdings: Iterable[Holding]) -> None:
         self._all = {(holding.kind, holding.name): holding for holding in holdings}

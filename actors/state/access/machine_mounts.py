@@ -1,4 +1,5 @@
-"""Mounts through which a replica could take control of its machine: root runs what it writes there, or it reads a key.
+"""Finds mounts through which a replica could take control of its machine, either by writing files that root runs, or by
+reading a key.
 
 These lists decide what log entries mean, so a change needs new rules (`state/rules.py`).
 """

@@ -1,4 +1,4 @@
-"""What belongs to which stack before `Rules.OWNERS_ARE_RECORDED`: it is derived from names."""
+"""Derives from names which stack owns what, as was done before `Rules.OWNERS_ARE_RECORDED`."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ def held_by_others(tables: ClusterTables, command: PutStack) -> Holding | None:
 
 
 def remember_stack(tables: ClusterTables, service: Service) -> None:
-    """Remember the stack of a service that is being removed. It may be the last one, but its volumes stay, and still
-    belong to the stack."""
+    """Remember the stack of a service that is being removed. It may be the stack's last service, but its volumes stay,
+    and still belong to the stack."""
     if tables.rules >= Rules.OWNERS_ARE_RECORDED:
         return
     specs = service.spec, *earlier_specs(service).values()
@@ -44,7 +44,7 @@ def remember_stack(tables: ClusterTables, service: Service) -> None:
 
 
 def _with_volumes(tables: ClusterTables) -> tuple[str, ...]:
-    """The stacks that have been removed while they had volumes, as long as there are any with such names."""
+    """List the stacks that were removed while they had volumes, and whose name is still the prefix of a volume."""
     known = tables.volumes.known_volumes() if tables.former_stacks else ()
     begins = {name[:end] for name in known for end, letter in enumerate(name) if letter == "_"}
     return tuple([stack for stack in tables.former_stacks if stack in begins])

@@ -1,8 +1,9 @@
 """Records which stack owns each volume and network.
 
 Names are ambiguous: `shop_db_data` can be `db_data` of `shop`, or `data` of `shop_db`. The first stack that declares a
-volume or network owns it, for as long as any service uses it or an engine has the volume. If it is `external` or has a
-`name` of its own, it is shared on purpose, and has no owner."""
+volume or network owns it, for as long as any service uses it or an engine has the volume. A volume or network that is
+`external` or has its own `name` is shared on purpose, and has no owner.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +45,7 @@ def new_names(tables: ClusterTables, stack: str, specs: Iterable[ServiceSpec]) -
 
 
 def owner_of(tables: ClusterTables, kind: str, name: str) -> str:
-    """The stack. Empty if there is none."""
+    """Return the stack that owns a volume or network. Empty if it has no owner."""
     known = tables.owners.get((kind, name))
     return "" if known is None else known.stack
 
@@ -76,7 +77,7 @@ def adopt(tables: ClusterTables) -> None:
 
 
 def held(tables: ClusterTables, stack: str | None = None) -> list[Holding]:
-    """What a stack uses or owns, or all services and stacks of the cluster."""
+    """List everything that a stack uses or owns. Without `stack`, do so for all services and stacks of the cluster."""
     services = tables.services if stack is None else tables.services.of_stack(stack)
     owned = [Holding(owner.kind, owner.name) for owner in _current(tables).values() if stack in (None, owner.stack)]
     used = [holding for service in services for holding in holdings_of(service.spec, service.stack)]

@@ -1,5 +1,5 @@
-"""Judges the commands of tokens that may only deploy some stacks: they can take nothing that belongs to others, and
-leave what needs the right admin as it is.
+"""Checks the commands of tokens that may only deploy some stacks. Such a token cannot take anything that belongs to
+others, and must not change anything that needs the right admin.
 
 What belongs to other clusters is checked before a command is in the log (`frontdoor/access/other_clusters.py`).
 """
@@ -58,7 +58,8 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
 
 
 def _check_inherited_data(tables: ClusterTables, command: c.PutStack) -> None:
-    """Raise Refused if a new service would get the anonymous volumes that a service of others has left."""
+    """Raise Refused if a new service would inherit the anonymous volumes of a removed service from outside its
+    stack."""
     for name, _ in command.services:
         removed = tables.removed.get(name)
         is_foreign = removed is not None and removed.stack != command.name and tables.services.find(name) is None
@@ -76,8 +77,9 @@ def _check_dns_names(tables: ClusterTables, command: c.PutStack) -> None:
 
 
 def _held_by_others(tables: ClusterTables, command: c.PutStack) -> Holding | None:
-    """The first thing that a deployment adds to its stack although it exists already, or although a stack with a
-    longer name may need it. Others are only examined if anything is added, and then once."""
+    """Find the first name or address that a deployment adds to its stack although it already exists, or although a
+    stack with a longer name may need it. Other services are only examined if the deployment adds anything, and then
+    only once."""
     stack, specs = command.name, [spec for _, spec in command.services]
     own = {address for service in tables.services.of_stack(stack) for address in addresses_of(service.spec)}
     addresses = [address for spec in specs for address in addresses_of(spec) if address not in own]

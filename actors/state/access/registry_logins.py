@@ -13,7 +13,7 @@ MOST_LOGINS = 100
 
 
 def store(tables: ClusterTables, change: Change, command: c.StoreLogin) -> Outcome:
-    """The login takes the place of an earlier one for the same registry."""
+    """Store a login, replacing any earlier one for the same registry."""
     new = replace(command.login, index=change.index)
     others = [login for login in tables.logins if login.registry != new.registry]
     if len(others) >= MOST_LOGINS:

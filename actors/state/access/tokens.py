@@ -18,7 +18,7 @@ MOST_TOKENS = 1_000
 
 
 def create(tables: ClusterTables, change: Change, command: c.CreateToken) -> Outcome:
-    """Refused if the name is taken, because somebody may rely on that token."""
+    """Create a token. This is refused if the name is taken, because somebody may rely on the existing token."""
     if _find(tables, command.name) is not None:
         raise Refused("exists", f"there is already a token {command.name}; replace it, or choose another name")
     if len(tables.tokens) >= MOST_TOKENS:
@@ -37,7 +37,7 @@ def create(tables: ClusterTables, change: Change, command: c.CreateToken) -> Out
 
 
 def renew(tables: ClusterTables, change: Change, command: c.ReplaceToken) -> Outcome:
-    """The new token has the rights of the previous one, and is valid for as long as that one was at first."""
+    """Replace a token. The new token has the same rights and the same total lifetime as the previous one."""
     known = _known(tables, command.name)
     valid_ms = known.expires_ms - known.created_ms if known.expires_ms else 0
     renewed = replace(
@@ -53,7 +53,7 @@ def renew(tables: ClusterTables, change: Change, command: c.ReplaceToken) -> Out
 
 
 def remove(tables: ClusterTables, change: Change, command: c.RemoveToken) -> Outcome:
-    """The token is not valid any more."""
+    """Remove a token, so that it is no longer valid."""
     known = _known(tables, command.name)
     tables.tokens = tuple([token for token in tables.tokens if token is not known])
     change.emit("token-removed", token=known.name)

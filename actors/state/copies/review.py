@@ -15,7 +15,7 @@ from ..values.copies import Pool, Target
 
 
 def review_pools(tables: ClusterTables, change: Change) -> None:
-    """Follow what a command has changed."""
+    """Update the records of all pools after a command has changed the state."""
     pools, index = tables.volumes.pools, change.index
     stacks = [service.stack for service in tables.services.with_copies()]
     if not (pools or stacks or tables.volumes.moving.held):
@@ -46,7 +46,7 @@ def find_held(volumes: VolumeTable) -> dict[str, str]:
 
 
 def with_source(pool: Pool, engine: str, epoch: int, handed_over: int = 0) -> Pool:
-    """Exchange the roles of the source and a target. Nobody is an heir before it has a copy from the new source."""
+    """Exchange the roles of the source and a target. No target is an heir until it has a copy from the new source."""
     assert pool.source is not None
     others = [replace(target, heir_since=0, handed_over=0) for target in pool.targets if target.engine != engine]
     targets = *others, Target(engine=pool.source, has_copy=True, handed_over=handed_over)
@@ -61,7 +61,8 @@ def with_source(pool: Pool, engine: str, epoch: int, handed_over: int = 0) -> Po
 
 
 def _follow_places(tables: ClusterTables, change: Change, pool: Pool) -> Pool | None:
-    """Follow removals and finished moves. None if a user has decided for other data, for example with a restore."""
+    """Update a pool for volumes that were removed, and for moves that have finished. Return None if a user has chosen
+    other data, for example with a restore."""
     places = tables.volumes.places
     pool = replace(pool, volumes=tuple([name for name in pool.volumes if name in places]))
     engines = tuple(dict.fromkeys([engine for name in pool.volumes for engine in places[name].engines]))
@@ -87,7 +88,8 @@ def _follow_services(tables: ClusterTables, pool: Pool) -> Pool:
 
 
 def _list_copied(volumes: VolumeTable, service: Service) -> list[str]:
-    """List the volumes that a service wants copied. One that does not exist is only created for replicas."""
+    """List the volumes that a service wants copied. A volume that does not exist yet is only listed if replicas are to
+    run."""
     spec = service.spec
     if spec.copies < 2 or spec.is_global or runtime_of(spec, ("container",)) != "container":
         return []

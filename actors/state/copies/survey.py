@@ -1,4 +1,4 @@
-"""Finds out from the state what is possible for a pool: where it can be, and which volumes can enter or leave it."""
+"""Determines from the state which hosts a pool can be on, and which volumes can enter or leave it."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Survey(NamedTuple):
     gathering: MoveVolume | None = None
     """The next move that brings a volume to the source."""
     scattered: str = ""
-    """Why a volume cannot be brought there."""
+    """Why a volume cannot be moved to the source."""
     uncovered: tuple[str, ...] = ()
     """The volumes outside of the pool without which its replicas cannot start."""
     move_target: str | None = None
@@ -45,7 +45,7 @@ class Survey(NamedTuple):
     job_ended_ms: int | None = None
     """When a job that services depend on has last ended, on the cluster clock."""
     is_drained: bool = False
-    """Whether the stack should leave its source, and no move will do that."""
+    """Whether the stack should leave its source because of a drain that does not move volumes."""
     is_busy: bool = False
     """Whether any volume is being moved, backed up or restored."""
     has_tasks: bool = False
@@ -106,7 +106,8 @@ def _choose_source(tables: ClusterTables, pool: Pool, hosts: dict[str, PoolHost]
 
 
 def _plan_gathering(tables: ClusterTables, pool: Pool, node: NodeRecord) -> tuple[MoveVolume | None, str]:
-    """A move that has failed waits for the user."""
+    """Plan the next move that brings a volume to the source, or say why none is possible. A move that has failed is not
+    retried until the user acts."""
     volumes, obstacle = tables.volumes, ""
     for name in pool.entering:
         if volumes.engines_with(name) not in ((), (pool.source,)) and volumes.moving.move_of(name) is None:

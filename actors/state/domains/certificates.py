@@ -11,7 +11,8 @@ MOST_CERTIFICATES = 2_000
 
 
 def store(tables: ClusterTables, change: Change, command: c.StoreCertificate) -> Outcome:
-    """Refused if it should replace another one than the current. Two hosts may have obtained one at the same time."""
+    """Store a certificate. This is refused if the command expects to replace a different certificate than the current
+    one, which happens when two hosts obtain one at the same time."""
     new = command.certificate
     key = new.source, new.name
     current = next((stored for stored in tables.certificates if (stored.source, stored.name) == key), None)

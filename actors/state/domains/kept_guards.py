@@ -1,6 +1,7 @@
-"""Keeps the passwords and address lists of domains through rollbacks, so that none admits a visitor who is locked out.
+"""Keeps the passwords and address lists of domains through rollbacks, so that no rollback admits a visitor who is
+currently locked out.
 
-A guard that the undone deployment has dropped returns, because that admits nobody.
+A guard that the undone deployment had dropped is restored, because restoring it cannot let anybody in.
 """
 
 from __future__ import annotations
@@ -22,8 +23,9 @@ from ..values.removals import RemovedService
 def keep_guards(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
     """Give the spec that a rollback restores the guards of the current one.
 
-    If a guard was added meanwhile, the open domains and public ports of the restored spec could lead around it. The
-    service then keeps its current domains, and the guarded port stays private."""
+    If a guard was added meanwhile, the open domains and public ports of the restored spec could bypass it. The service
+    then keeps its current domains, and the guarded port stays private.
+    """
     return _merge_guards(restored, current, restored.domains)
 
 
@@ -63,7 +65,7 @@ def keep_stack_guards(
 
 
 def keep_guards_since(restored: ServiceSpec, service: Service, version: int, rules: int) -> ServiceSpec:
-    """Apply `keep_guards` to an earlier version of a service. A guard that is missing now returns as it was last,
+    """Apply `keep_guards` to an earlier version of a service. A guard that is missing now is restored in its last form,
     unless it was removed after the undone change, and without a release."""
     routes = {_address(route): route for route in restored.domains}
     later = [*[spec for number, spec in earlier_specs(service).items() if number > version], service.spec]
@@ -84,7 +86,8 @@ def keep_guards_since(restored: ServiceSpec, service: Service, version: int, rul
 
 
 def _list_with_dropped_guards(restored: ServiceSpec, later: Sequence[ServiceSpec]) -> list[ServiceSpec]:
-    """List the past versions with a guarded route that none has served since, and that the restored one serves."""
+    """List the past versions that had a guarded route which the rollback brings back: no later version has served the
+    route, but the restored one does."""
 
     def serves(spec: ServiceSpec, route: Domain) -> bool:
         return find_route(spec.domains, route.name, route.path) is not None
@@ -108,8 +111,8 @@ def spec_before_release(service: Service, rules: int) -> ServiceSpec:
 
 
 def update_removed_guards(removed: dict[str, RemovedService], service: Service) -> None:
-    """Pass the guards of a service on to the removed services of its stack whose domains it has taken over. They could
-    return when it is gone, too."""
+    """Pass the guards of a service on to the removed services of its stack whose domains it has taken over. Those
+    services could be restored after this one is gone, too."""
     if not any(route.is_guarded for route in service.spec.domains):
         return
     for name, record in removed.items():

@@ -1,4 +1,5 @@
-"""Published ports and domains. Only one service can have each, regardless of the nodes of its replicas."""
+"""Checks for conflicts between published ports and domains. Each can belong to only one service, regardless of the
+nodes on which its replicas run."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ from ..values.records import Outcome
 MAX_TEXT = 300
 MAX_ITEMS = 100
 MAX_RUNS_BYTES = 4_096
-"""Events with more runs do not name their nodes."""
+"""The maximum size of an event's runs for which the history still names the nodes."""
 MAX_OPEN_PROBLEMS = 200
 
 UNRECORDED = frozenset(
@@ -29,7 +29,8 @@ UNRECORDED = frozenset(
         *("image-pinned", "problem-began", "problem-ended"),
     }
 )
-"""Internal steps, and problems, which `record_history` adds with their own times."""
+"""The kinds of events that `record_events` skips: internal steps, and problems, which `record_history` adds with their
+own times."""
 _CHANGES = (
     *("service-set", "service-removed", "stack-", "node-added", "node-removed", "node-updated", "host-", "cluster-"),
     *("token-", "settings-", "registry-", "receiver-", "volume-used", "volume-removed", "volume-moved"),

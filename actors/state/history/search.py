@@ -57,8 +57,8 @@ def find_entries(entries: Iterable[HistoryEntry], selection: EventSelection) -> 
 
 
 def _select_by_subject(entries: list[HistoryEntry], selection: EventSelection) -> list[HistoryEntry]:
-    """Select the entries about a service, stack or host. Searching their JSON is much faster than decoding it, so only
-    those are decoded that contain a name, but not the proof."""
+    """Select the entries about a service, stack or host. Searching their JSON is much faster than decoding it, so an
+    entry is only decoded if it contains one of the names, but not the result of `_encode_proof`."""
     name, proof = selection.service or selection.stack, _encode_proof(selection)
     texts = [text.encode() for text in ((name,) if name else selection.machines)]
     selected = []
@@ -77,7 +77,8 @@ def _select_by_subject(entries: list[HistoryEntry], selection: EventSelection) -
 
 
 def _encode_proof(selection: EventSelection) -> bytes:
-    """Return the JSON of a field that makes an event match this selection, or nothing if no single one does."""
+    """Return a piece of JSON whose presence proves that an event matches this selection. Empty if no single field is
+    sufficient."""
     if selection.machines or (selection.service and selection.stack):
         return b""
     if selection.service:

@@ -17,7 +17,7 @@ from ..values.records import NodeRecord, Outcome, Refused
 
 
 def add_node(tables: ClusterTables, change: Change, command: c.AddNode) -> Outcome:
-    """Add a node, which is ready."""
+    """Add a node with the status `ready`."""
     tables.follow_rules(command.rules)
     nodes = tables.nodes
     known = nodes.find(command.name)
@@ -171,7 +171,8 @@ def _fault_of(capacity: int, resources: dict[str, int]) -> str:
 
 
 def _below_load(tables: ClusterTables, record: NodeRecord, capacity: int, resources: dict[str, int]) -> str:
-    """The resources that would be exceeded, because a node cannot have less than its replicas use."""
+    """Say which resource would be exceeded with this capacity, or return "". A node cannot have less than its replicas
+    use."""
     if (capacity, resources) == (record.capacity, record.resources):
         return ""
     after = tables.nodes.capacities(msgspec.structs.replace(record, capacity=capacity, resources=resources))

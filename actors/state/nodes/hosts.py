@@ -65,12 +65,12 @@ class Hosts(msgspec.Struct, frozen=True, kw_only=True):
         return frozenset([host.id for host in self.all if host.is_worker])
 
     def without_secrets(self) -> Hosts:
-        """What workers may know. With the secrets, they could join again as voters."""
+        """Return a copy without the secrets, for workers. With the secrets, they could rejoin as voters."""
         return replace(self, secret="", worker_secret="")
 
 
 def admit(hosts: Hosts, tables: ClusterTables, change: Change, command: c.AdmitHost) -> Hosts:
-    """A host joins. It must know the rules in effect."""
+    """Add a joining host. It must know the rules that are in effect."""
     is_worker = bool(hosts.worker_secret) and command.secret == hosts.worker_secret
     record = replace(msgspec.convert(command, HostRecord, from_attributes=True), is_worker=is_worker)
     known = hosts.find(command.id)
@@ -95,10 +95,11 @@ def admit(hosts: Hosts, tables: ClusterTables, change: Change, command: c.AdmitH
 
 
 def move(hosts: Hosts, tables: ClusterTables, change: Change, command: c.MoveHost) -> Hosts:
-    """A host was started with new addresses or another version. Ignored for hosts that were removed.
+    """Record that a host has started with new addresses or another version. Ignored for hosts that were removed.
 
-    Only one host can run at an address, and its key proves which one it is. If another one is recorded there, that one
-    has moved as well, and will say so when it starts."""
+    Only one host can run at an address, and its key proves which host that is. If another host is recorded at the same
+    address, it has moved as well, and will report its new address when it starts.
+    """
     known = hosts.known(command.id)
     moved = replace(known, address=command.address, api=command.api, version=command.version, rules=command.rules)
     if moved == known:
@@ -142,7 +143,7 @@ def claim_addresses(hosts: Hosts, _: ClusterTables, __: Change, command: c.Claim
 
 
 def release_addresses(hosts: Hosts, _: ClusterTables, __: Change, command: c.ReleaseAddresses) -> Hosts:
-    """A network no longer exists on a host."""
+    """Release a host's addresses in a network that no longer exists there."""
     networks = hosts.networks.release(command.host, command.network, command.engine)
     return hosts if networks == hosts.networks else replace(hosts, networks=networks)
 

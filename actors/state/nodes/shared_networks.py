@@ -26,8 +26,8 @@ def count_networks(range: str) -> int:
 
 
 class HostShare(msgspec.Struct, frozen=True, kw_only=True):
-    """A host that has a part of the addresses, according to its number. Each engine that it controls on another machine
-    has a share of its own. `host` is empty if the cluster runs in a single process."""
+    """A host's share of the addresses, which follows from its number. Each engine that the host controls on another
+    machine has a share of its own. `host` is empty if the cluster runs in a single process."""
 
     host: str
     number: int
@@ -67,7 +67,8 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
         return replace(self, range=range, names=names, shares=self._with(share))
 
     def release(self, host: str, network: str, engine: str = "") -> SharedNetworks:
-        """The network no longer exists on this host. Its number is free once it exists on none."""
+        """Record that the network no longer exists on this host. Its number becomes free once no host has the
+        network."""
         share = self.share_of(host, engine)
         if share is None or network not in share.networks:
             return self
@@ -79,7 +80,7 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
         return replace(self, shares=shares)._without_unused()
 
     def founded_by(self, host: str) -> SharedNetworks:
-        """The single process of a cluster becomes its first host."""
+        """Transfer the shares of a single-process cluster to the host that this process has become."""
         return replace(self, shares=tuple([replace(share, host=host) for share in self.shares]))
 
     def _free_number(self) -> int:
@@ -90,8 +91,8 @@ class SharedNetworks(msgspec.Struct, frozen=True, kw_only=True):
         return free
 
     def _with(self, share: HostShare) -> tuple[HostShare, ...]:
-        """Replace a host's share. Hosts keep their number until they leave. Engines never announce that they leave, so
-        they only keep theirs while it is needed."""
+        """Return the shares with this one added or replaced. Hosts keep their number until they leave. Engines never
+        announce that they leave, so an engine only keeps its number while it has networks."""
         others = [other for other in self.shares if other.number != share.number]
         kept = [share] if share.networks or not share.engine else []
         return tuple(sorted([*others, *kept], key=lambda kept_share: kept_share.number))

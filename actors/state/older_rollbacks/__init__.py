@@ -1,2 +1,3 @@
-"""Rollbacks before `Rules.RELEASES_ARE_RECORDED`, when each command moved their target. Only old log entries and
-clusters with older hosts need this folder, and what it does must never change. Today's rollbacks are in `releases/`."""
+"""Rollbacks as they worked before `Rules.RELEASES_ARE_RECORDED`, when each command updated a stored rollback target.
+Only old log entries and clusters with older hosts need this folder, and its behaviour must never change. Current
+rollbacks are in `releases/`."""

@@ -19,7 +19,7 @@ from .deployments import find_target
 
 
 def adopt_targets(tables: ClusterTables) -> None:
-    """Give every stack its releases, and every other service that has a previous version."""
+    """Create the release history of every stack, and of every service outside a stack that has a previous version."""
     stacks = [service.stack for service in tables.services if service.stack and not is_temporary(service.spec)]
     for stack in sorted({*stacks, *tables.previous_deployments}):
         tables.releases.histories[subject_of(stack)] = _adopt_stack(tables, stack)
@@ -131,7 +131,8 @@ def _describe_current(tables: ClusterTables, service: Service) -> Version:
 
 
 def _describe_previous(service: Service) -> Version | None:
-    """Describe the version before the last update, if it has served, and the update was no restart."""
+    """Describe the version before the last update, provided that it has served, and that the update was not just a
+    restart."""
     if service.previous is None or not served.has_way_back(service):
         return None
     template, spec = service.previous

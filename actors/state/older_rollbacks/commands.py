@@ -141,7 +141,8 @@ def roll_back_stack(tables: ClusterTables, change: Change, command: c.RollBackSt
 def _await_rollback(
     tables: ClusterTables, change: Change, target: PreviousDeployment, replaced: PreviousDeployment | None
 ) -> None:
-    """Keep the target of a rollback until it has been reached. What it has `replaced` is the next one, if it served."""
+    """Keep the target of a rollback until the rollback has succeeded. The `replaced` deployment then becomes the next
+    target, if it had served."""
     if target.on_trial or replaced is None:
         undone = target.undone
     else:
@@ -152,14 +153,15 @@ def _await_rollback(
 
 
 def _is_being_restored(tables: ClusterTables, service: Service) -> bool:
-    """Check whether the last update of a service is part of a rollback of its stack that has yet to succeed."""
+    """Check whether the last update of a service is part of a rollback of its stack that has not succeeded yet."""
     target, update = deployments.find_target(tables, service.stack), service.update
     is_restored = update is not None and update.restored_version is not None and not update.state.startswith("rollback")
     return is_restored and target is not None and target.is_being_restored
 
 
 def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBackService) -> Outcome:
-    """Undo the last update of a service, or its removal. A pending rollback of its stack only continues."""
+    """Undo the last update of a service, or its removal. If a rollback of its stack is still pending, that rollback is
+    resumed instead."""
     service = tables.services.find(command.name)
     if service is not None and command.to_version is None and _is_being_restored(tables, service):
         service_commands.check_version(command.name, service, command.version)
@@ -200,7 +202,7 @@ def _restore_details(tables: ClusterTables, change: Change, definition: Definiti
 
 
 def refuse_late_rollback(_: ClusterTables, __: Change, command: c.RollBackStack | c.RollBackService) -> Outcome:
-    """Refuse a command that was on its way while the rules changed."""
+    """Refuse an older rollback command that was still in flight when the rules changed."""
     raise Refused("invalid", f"the cluster has just been upgraded, so {command.name} was not rolled back; try again")
 
 

@@ -56,7 +56,7 @@ def _runs_definition(service: Service | None, definition: Definition) -> bool:
 
 
 def _has_passed(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a service has what the last deployment gave it, and works with that."""
+    """Check whether a service runs the version from the last deployment, and works with it."""
     update = service.update
     if update is not None and (update.state not in ("updating", "completed") or update.message):
         return False
@@ -70,7 +70,8 @@ def _has_passed(tables: ClusterTables, service: Service) -> bool:
 def choose_target(
     tables: ClusterTables, stack: str, index: int, leaving: Collection[str] = ()
 ) -> PreviousDeployment | None:
-    """Return what undoes the entry `index`, which is about to change a stack and to remove the `leaving` services."""
+    """Return the rollback target that would undo log entry `index`, which is about to change a stack and to remove the
+    `leaving` services."""
     current, known = capture_deployment(tables, stack, index), find_target(tables, stack)
     if known is None or tables.rules < Rules.ROLLBACKS_RESTORE_WHAT_SERVED:
         return current
@@ -102,8 +103,9 @@ def _keep_skipped_guards(target: PreviousDeployment, skipped: Collection[Service
 def _with_leaving(
     target: PreviousDeployment, current: PreviousDeployment, leaving: Collection[str]
 ) -> PreviousDeployment:
-    """Add the working services that a failed deployment has brought, so that their removal can be undone. If it has
-    also removed services, they may be those under new names, with the same ports and volumes."""
+    """Add to the target the working services that a failed deployment introduced and that are now leaving, so that
+    their removal can be undone. This is skipped if that deployment also removed services, because the new ones may be
+    the same services renamed, with the same ports and volumes."""
     names = {definition.name for definition in target.services}
     added = [
         definition
@@ -148,8 +150,8 @@ def keep_deployment(tables: ClusterTables, stack: str, index: int, leaving: Coll
 
 
 def begin_trial(tables: ClusterTables, stack: str, deployed: Iterable[Service], added: Collection[str] = ()) -> None:
-    """Put the services of a deployment on trial, unless they have nothing left to prove or have never worked. Those
-    that it has `added` are tried in any case."""
+    """Put the services of a deployment on trial, unless they have nothing left to prove or have never worked. The
+    `added` services go on trial even though they have never worked."""
     target = tables.previous_deployments.get(stack)
     if target is None or tables.rules < Rules.ROLLBACKS_RESTORE_WHAT_SERVED:
         return
@@ -164,7 +166,8 @@ def begin_trial(tables: ClusterTables, stack: str, deployed: Iterable[Service], 
 
 
 def _is_unfinished(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a service has yet to pass. If it is rolled back at this point, the deployment asks for that."""
+    """Check whether a service has not passed its trial yet. A service that is rolled back at this point does not count,
+    because the deployment itself asks for that version."""
     is_back = service.update is not None and service.update.state.startswith("rollback")
     is_new = service.update is None and service.template in service.unproven
     return not is_back and (is_new or service.update is not None) and not _has_passed(tables, service)
@@ -179,7 +182,7 @@ def record_success(tables: ClusterTables, service: Service) -> None:
 
 
 def adopt_unfinished(tables: ClusterTables) -> None:
-    """Put on trial what was unfinished or had failed when the rules began to record that."""
+    """Put on trial the services that were unfinished or had failed when the rules that record trials took effect."""
     for service in tables.services:
         update = service.update
         is_first = update is None and (service.spec.is_job or not service.has_begun)
@@ -199,7 +202,8 @@ def adopt_unfinished(tables: ClusterTables) -> None:
 
 
 def forget_deployments(tables: ClusterTables, expired: Collection[str]) -> None:
-    """Forget deployments with these services, which a rollback would start without their data."""
+    """Forget the deployments that contain these expired services, because a rollback would start them without their
+    data."""
     services = {name for name in expired if tables.services.find(name) is None}
     tables.previous_deployments = {
         stack: previous

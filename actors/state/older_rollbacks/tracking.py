@@ -1,4 +1,5 @@
-"""Wraps the commands that change stacks, and moves the targets of their rollbacks. A refused command moves nothing."""
+"""Wraps the commands that change stacks, and updates their rollback targets. A refused command leaves the targets
+unchanged."""
 
 from __future__ import annotations
 
@@ -69,7 +70,7 @@ def remove_service(tables: ClusterTables, change: Change, command: c.RemoveServi
 
 
 def take_answer(tables: ClusterTables, change: Change, node: int, answer: c.Pin) -> bool:
-    """Count a newer image as part of the deployment that has looked for it."""
+    """Apply the answer to an image lookup. A newer image counts as part of the deployment that started the lookup."""
     service = tables.services.all.get(answer.number)
     if service is None or service.lookup is None or service.lookup.index != answer.lookup:
         return False

@@ -58,7 +58,7 @@ class NodeQueries(TaskQueries):
         return self._tables.nodes.room()
 
     def returning(self) -> Returning:
-        """What replicas keep while they wait for their restart."""
+        """The resources that stay reserved for replicas that are waiting for their restart."""
         return self._tables.returning()
 
     def room_for(self, record: ServiceRecord) -> Room:

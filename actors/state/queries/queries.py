@@ -1,4 +1,4 @@
-"""Questions about the replicated state as a whole. Those about one subject are in the file with its name."""
+"""Queries about the replicated state as a whole. Queries about one subject are in the file named after it."""
 
 from __future__ import annotations
 
@@ -35,7 +35,8 @@ from .volumes import VolumeQueries
 
 
 class Queries(ServiceQueries, ReleaseQueries, NodeQueries):
-    """The questions. `machine.ClusterState` adds the changes. Answers are plain values, created on request.
+    """The read-only methods of the state. `machine.ClusterState` adds the methods that change it. Results are plain
+    values, created on request.
 
     Questions about services, nodes and tasks are inherited, because users' checkers call them: `state.services()`.
     """

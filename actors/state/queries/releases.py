@@ -54,7 +54,8 @@ class ReleaseQueries:
         return backup_choice.list_kept_snapshots(self._tables, volume)
 
     def choose_undoing_backups(self, undone: Iterable[Release]) -> list[tuple[int, ReleaseBackup]]:
-        """Choose the backups from before these releases, each with the number of its own."""
+        """Choose the backups that were made before these releases, each with the number of the release that it belongs
+        to."""
         return backup_choice.choose_undoing_backups(self._tables, undone)
 
     def describe_changes(self, stack: str) -> dict[str, str]:
@@ -130,5 +131,6 @@ class ReleaseQueries:
             return []
 
     def list_rollback_builds(self, known_local: Collection[str]) -> list[str]:
-        """List the images without a registry that rollbacks can need. `known_local` are such, despite their digests."""
+        """List the images without a registry that rollbacks may need. The images in `known_local` count as having no
+        registry, although they have digests."""
         return list_rollback_builds(self._tables, known_local)

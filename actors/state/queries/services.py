@@ -84,7 +84,7 @@ class ServiceQueries:
         return _stack(name, found) if found else None
 
     def recall_stack(self, stack: str) -> KnownStack:
-        """Return what the ports and networks of its next deployment depend on."""
+        """Return what is known about a stack that determines the ports and networks of its next deployment."""
         return recall_stack(self._tables, stack)
 
     def networking_table(self) -> dict[str, StackNetworking]:
@@ -109,7 +109,7 @@ class ServiceQueries:
         return sorted(services.unsettled_numbers(), key=lambda number: -services.all[number].spec.priority)
 
     def is_unsettled(self, number: int) -> bool:
-        """Whether the service with this number is one of them."""
+        """Whether the service with this number is unsettled (see `unsettled`)."""
         service = self._tables.services.all.get(number)
         return service is not None and not service.is_removed and not service.is_settled
 
@@ -177,7 +177,8 @@ class ServiceQueries:
         return service.recorded_replacement or stop_database_first(service.replacement, service.spec)
 
     def starts_first(self, service: str) -> bool:
-        """Whether new replicas start before old ones stop: in the update or rollback in progress, or else usually."""
+        """Whether new replicas start before old ones stop. This refers to the update or rollback in progress, or else
+        to the service's usual order."""
         found = self._tables.services.find(service)
         if found is None:
             return False
@@ -252,8 +253,8 @@ class ServiceQueries:
         return found is not None and is_in_way_of_step(found, self._tables)
 
     def can_start(self, service: str, met: dict[tuple[str, str], bool]) -> bool:
-        """Whether replicas of this service can start regardless of other services. `met` is empty at first, and shared
-        by all questions about the same state."""
+        """Whether replicas of this service can start without waiting for other services. `met` is a cache: pass the
+        same, initially empty dict to all calls about the same state."""
         found = self._tables.services.find(service)
         if found is None:
             return True
@@ -315,15 +316,15 @@ class ServiceQueries:
         return {} if found is None else like_compose.find_kept_nodes(found)
 
     def is_new_hostname(self, task: int, hostname: str) -> bool:
-        """Check whether the state has yet to record this host name of a running replica."""
+        """Check whether this host name of a running replica has not been recorded yet."""
         return like_compose.is_new_hostname(self._tables, task, hostname)
 
     def is_new_listener(self, listener: Listener) -> bool:
-        """Check whether the state has yet to record that this replica listens."""
+        """Check whether the state has not recorded yet that this replica listens."""
         return evidence.is_news(self._tables, listener)
 
     def has_unopened_port(self, service: str) -> bool:
-        """Check whether a domain leads to a port on which the current version of a service has yet to listen."""
+        """Check whether a domain routes to a port on which the current version of a service has not listened yet."""
         return evidence.has_unopened_port(self._tables, self._tables.services.known(service))
 
     def is_database_starting(self, service: str, now_ms: int) -> bool:

@@ -16,8 +16,8 @@ from ..values.standbys import Database
 
 
 def placed_database(volumes: VolumeTable, service: str) -> Database | None:
-    """Find the database of a service with standbys. None until its first member has a host, and during a restore: it
-    then waits like any service with a volume."""
+    """Find the database of a service with standbys. Return None until its first member has a host, and during a
+    restore. At those times, the service waits like any other service with a volume."""
     database = volumes.databases.get(service)
     if database is None or database.volume in volumes.moving.restoring:
         return None

@@ -122,8 +122,8 @@ class VolumeQueries:
         return next((wanted_runtime(service.spec) for service in services if is_among(volume, service.volumes)), "")
 
     def drained(self) -> Iterator[tuple[str, str] | None]:
-        """The volumes that have to leave draining nodes, and where each of them should go. None for one that cannot
-        leave now. This can go on after other commands."""
+        """Yield each volume that has to leave a draining node together with its destination, or None for a volume that
+        cannot leave now. The iteration may continue after other commands have been applied."""
         return drained(self._tables)
 
     def survey_pool(self, pool: Pool, workers: Collection[str]) -> Survey:

@@ -53,8 +53,8 @@ def find_delay(service: Service, tables: ClusterTables, now_ms: int | None = Non
 
 
 def _why_pending(service: Service, tables: ClusterTables, now_ms: int | None, *, is_recorded: bool = False) -> Delay:
-    """Say why replicas are pending. With `is_recorded`, the sentence becomes part of the state, so it is the same in
-    all versions: it names all other services, and ignores the room that they keep."""
+    """Say why replicas are pending. With `is_recorded`, the sentence becomes part of the state, so it must be the same
+    in all versions of Raftyard. It then names all other services, and ignores the room that is reserved for them."""
     by = tables.preempted.get(service.number)
     delay = why_held_back(service, tables, now_ms, is_recorded=is_recorded)
     delay = delay or _why_no_node(as_placed(tables, service), tables, is_recorded=is_recorded)
@@ -182,7 +182,7 @@ def _last_error(service: Service) -> str:
 
 
 def _was_rejected(service: Service) -> bool:
-    """Whether its last task has never run."""
+    """Whether the service's last task was rejected, and so never ran."""
     return any(past.state == TaskState.REJECTED for past in exit_history.newest(service.history, 1))
 
 
@@ -252,8 +252,8 @@ def explain(state: Queries, service: str, most: int | None = None, now_ms: int |
 class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
     """Why no node takes the waiting replicas of a service.
 
-    nodes: their number for each reason. is_room: only free slots are missing. label: one that a constraint
-    demands and no node has, as `name=value`.
+    `nodes` counts the nodes for each reason. `is_room` is true if only free slots are missing. `label` is a label that
+    a constraint requires and no node has, as `name=value`.
     """
 
     nodes: NodeCounts
@@ -275,7 +275,7 @@ def obstacle(state: Queries, record: ServiceRecord, now_ms: int) -> Obstacle | N
 
 
 def is_held_up(state: Queries, service: str) -> bool:
-    """Whether replicas of a service wait although a node would take one, and nothing else is waited for."""
+    """Whether replicas of a service are waiting although a node could take one, and nothing else holds them back."""
     record = state.service(service)
     if record is None or not record.pending or state.why_held_back(service):
         return False

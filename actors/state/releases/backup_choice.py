@@ -44,7 +44,8 @@ def _select_reached(tables: ClusterTables, service: Service, candidates: list[Ba
 
 
 def _has_new_program(tables: ClusterTables, history: ReleaseHistory, service: Service) -> bool:
-    """Compare a service with what runs, or else with its version before."""
+    """Check whether a service would run a different program than its current replicas or, if it has none, than its
+    previous version."""
     images = dict(service.images)
     templates = tables.replicas_of(service).version_numbers()
     former = [(service.template_at(template), images.get(template, "")) for template in templates]
@@ -67,7 +68,7 @@ def _belongs_to(tables: ClusterTables, subject: Subject, backed: BackedUp) -> bo
 
 
 def _has_data(tables: ClusterTables, backed: BackedUp) -> bool:
-    """A volume that is new, or waits for a restore, has nothing to lose."""
+    """Whether a volume has data to lose. A new volume has none, and neither has one that waits for a restore."""
     return bool(tables.volumes.copies(backed.volume)) and backed.volume not in tables.volumes.without_data
 
 
@@ -101,8 +102,9 @@ def list_undone_releases(timeline: Timeline, target: int, services: Collection[s
 
 
 def choose_undoing_backups(tables: ClusterTables, undone: Iterable[Release]) -> list[tuple[int, ReleaseBackup]]:
-    """Choose for each volume the backup from before the oldest of these releases, and return it with that release.
-    Later ones may contain the damage. If a user has restored the volume since, that data is the new beginning."""
+    """Choose for each volume the backup from before the oldest of these releases, and return it with that release's
+    number. Later backups may contain the damage. If a user has restored the volume since, the first backup after that
+    restore is chosen instead."""
     chosen: dict[str, tuple[int, ReleaseBackup]] = {}
     for release in undone:
         for backup in release.backups:

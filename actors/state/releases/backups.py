@@ -1,6 +1,6 @@
 """Lets a release wait while its data is backed up.
 
-A deployment that allows time for it holds back every service that it has changed, if the stack has backups. The
+A deployment that allows time for backups holds back every service that it has changed, if the stack has backups. The
 previous release serves meanwhile. That is all that `apply` decides: the leader says which volumes are backed up, if
 any, and when the wait is over (`leader/volumes/release_backups.py`). The results become part of the release.
 """
@@ -27,7 +27,7 @@ SKIPPED = "a later change did not wait for it"
 def review_wait(
     tables: ClusterTables, change: Change, command: c.Command, subject: Subject, services: list[Service]
 ) -> None:
-    """Hold back or let go the services of an entry whose release has just been recorded."""
+    """Hold back the services of a log entry for backups, or let them start, once its release has been recorded."""
     history = tables.releases.histories[subject]
     if isinstance(command, c.RestoreRelease):
         history.backup_within_s = 0.0
@@ -57,7 +57,7 @@ def _has_backups(tables: ClusterTables, subject: Subject) -> bool:
 
 
 def _has_new_version(tables: ClusterTables, change: Change, service: Service) -> bool:
-    """Check whether this entry has given a service a version that has yet to start."""
+    """Check whether this entry has given a service a version that has not started yet."""
     if service.updated_index != change.index or service.spec.is_cron or is_temporary(service.spec):
         return False
     return bool(service.replicas or service.spec.is_global) and not _has_started(tables, service)
@@ -70,7 +70,8 @@ def _has_started(tables: ClusterTables, service: Service) -> bool:
 def _hold(
     tables: ClusterTables, change: Change, subject: Subject, history: ReleaseHistory, services: list[Service]
 ) -> None:
-    """A release that overtakes a waiting one shares its backups, because that one has touched nothing yet."""
+    """Make these services wait for the release's backups. A release that overtakes a waiting release shares its
+    backups, because the earlier release has not changed any data yet."""
     newest = history.releases[-1]
     wait = tables.releases.backup_waits.get(subject) or BackupWait(release=newest.number, backups=newest.backups)
     names = tuple(dict.fromkeys([*wait.services, *[service.name for service in services]]))

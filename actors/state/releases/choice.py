@@ -1,11 +1,12 @@
 """Where a rollback goes: to the newest release that worked, and differs from what runs.
 
 A service that is down because of an earlier release is repaired first (`repairs.py`), and a stopped one stays stopped.
-A rollback is a release, too. Until it has succeeded, another one continues it. After that, the same rule undoes it.
+A rollback is a release, too. Until it has succeeded, another one continues it. Once it has succeeded, another rollback
+undoes it like any other release.
 
-The user has to confirm a rollback that may not be what they mean: one that passes a release which has been undone
-already or cannot be undone, or one that brings back what they have rolled back (`doubts.py`). A user who selects the
-version of one service leaves no such doubt.
+The user has to confirm a rollback that may not be what they mean: either it skips a release that has already been
+undone or cannot be undone, or it brings back what they have rolled back (`doubts.py`). A user who selects the version
+of one service leaves no such doubt.
 
 The leader calls `choose_rollback` when somebody asks, through whatever interface. The log only gets the result, so this
 file and `plans.py` can change without new log rules.
@@ -113,7 +114,7 @@ def _list_stopped(tables: ClusterTables, rollback: Rollback) -> tuple[str, ...]:
 
 
 def _is_stopped(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a service was stopped, or all of its containers were, with Docker."""
+    """Check whether a service was stopped, or all of its containers were stopped with Docker."""
     return service.is_stopped or 0 < service.replicas <= count_stopped(tables, service)
 
 
@@ -163,7 +164,7 @@ def _choose_for_stack(timeline: Timeline, request: RollbackRequest) -> Rollback:
 
 
 def _plan_found(timeline: Timeline, target: Target) -> Rollback:
-    """Plan the return to a target that we have chosen, with the doubts about the releases that it passes."""
+    """Plan the return to an automatically chosen target, and add the doubts about the releases that it skips."""
     rollback = plan_stack(timeline, target)
     passed = [release for release in _list_candidates(timeline) if release.number > target.release.number]
     if not passed:
@@ -187,8 +188,9 @@ def _find_target(timeline: Timeline) -> Target | None:
 def _list_candidates(timeline: Timeline) -> list[Release]:
     """List the releases that worked, oldest first.
 
-    Before the first of them, a service that has never worked does not count against a release. Otherwise, one broken
-    service would keep all mistakes from being undone, even `down`."""
+    Releases before the first one that worked are also listed if their only failures are services that have never
+    worked. Otherwise, one broken service would prevent undoing any mistake, even `down`.
+    """
     worked = [release for release in timeline.releases if timeline.judge_release(release) == "worked"]
     earlier = takewhile(lambda release: release not in worked, timeline.releases)
 
@@ -200,8 +202,9 @@ def _list_candidates(timeline: Timeline) -> list[Release]:
 
 
 def _select_versions(timeline: Timeline, release: Release, insisted: Collection[str] = ()) -> Target:
-    """Select the versions with which a release returns. It may contain failures of earlier releases, which only return
-    for the services on which the user has `insisted`."""
+    """Select the versions that a rollback to this release restores. The release may contain versions that had already
+    failed in earlier releases. Those are only restored for the services in `insisted`, which the user has explicitly
+    asked for."""
     recorded = timeline.versions_in(release)
     working = {name: _find_working(timeline, name, version) for name, version in recorded.items()}
     versions = {}
@@ -217,7 +220,8 @@ def _select_versions(timeline: Timeline, release: Release, insisted: Collection[
 
 
 def _with_repairs(timeline: Timeline, target: Target, insisted: Collection[str] = ()) -> Target:
-    """Give the services that are down, and were already in the target, the versions with which they last worked."""
+    """Repair the services that are down and were already broken in the target, by giving them the versions with which
+    they last worked."""
     release, versions, repaired = target.release, dict(target.versions), {}
     recorded = timeline.versions_in(release)
     for name, repair in find_repairs(timeline).items():
@@ -240,7 +244,7 @@ def _find_working(timeline: Timeline, name: str, version: Version) -> Version | 
 
 
 def _is_rejected_job(name: str, recorded: dict[str, Version], working: dict[str, Version | None]) -> bool:
-    """Check for a migration whose services have never worked."""
+    """Check whether this is a job, such as a migration, whose dependent services have never worked."""
     if not recorded[name].spec.is_job:
         return False
     waiting = [other for other, version in recorded.items() if version.spec.depends_on.get(name) == "completed"]
@@ -248,8 +252,9 @@ def _is_rejected_job(name: str, recorded: dict[str, Version], working: dict[str,
 
 
 def _with_removed_since(timeline: Timeline, target: Target) -> Target:
-    """Add the working services that a failed release has brought, and `down` has removed. If that release has dropped
-    services, too, they may be those under new names, with the same ports and volumes."""
+    """Add to the target the working services that a failed release introduced, and that `down` has since removed. This
+    is skipped if that release also dropped services, because the new ones may be the same services renamed, with the
+    same ports and volumes."""
     newest = timeline.releases[-1]
     if not newest.services.keys() >= target.release.services.keys():
         return target
@@ -292,7 +297,8 @@ def _plan_undo(timeline: Timeline, log_index: int) -> Rollback:
 
 
 def _has_changed(timeline: Timeline, release: Release, name: str) -> bool:
-    """Check whether a release has changed a service. It also lists those as removed that were gone before it."""
+    """Check whether a release has changed a service. Its `changes` are not enough, because they also list services as
+    removed that were already gone before the release."""
     removed = timeline.tables.removed.get(name)
     if release.changes.get(name) == REMOVED and removed is not None and timeline.tables.services.find(name) is None:
         return removed.index >= release.origin.index
@@ -374,7 +380,8 @@ def _choose_for_service(timeline: Timeline, service: Service, number: int | None
 
 
 def _plan_found_version(timeline: Timeline, service: Service, version: Version, kept: KeptChange | None) -> Rollback:
-    """Plan the return to a version that we have chosen. `kept` is a newer change that it passes."""
+    """Plan the return to an automatically chosen version. `kept` is a newer change that the rollback skips and leaves
+    in place."""
     rollback, current = plan_service(timeline, service, version), timeline.versions[service.name][-1]
     release = timeline.find_release(current.release)
     has_undone_itself = release is not None and release.rollback_kind == "on-failure" and current.has_worked

@@ -50,18 +50,21 @@ MIN_PULL_PAUSE_MS = 2_000
 """A successor that has to wait this long for its image can be stopped before it starts."""
 
 Judgement = Literal["failed", "pending", "monitoring", "worked"]
-"""How far the releases have come for which a service waits. monitoring: only time has yet to pass."""
+"""The progress of the releases that a leaving service waits for. `monitoring` means that only the monitoring time
+remains."""
 
 
 class Candidate(NamedTuple):
-    """A service that waits for the release if it listens. `seems_to_listen` counts if no host can tell."""
+    """An omitted service that is kept until the release has worked, provided that it listens on a port.
+    `seems_to_listen` is the guess to use if no host can tell."""
 
     leaver: Leaver
     seems_to_listen: bool
     has_ports: bool
     has_heirs: bool
     is_running_job: bool = False
-    """Such a job waits for the end of its run instead, whether or not it listens."""
+    """Whether it is a job with a run in progress. Such a job is kept until the run ends instead, whether or not it
+    listens."""
 
 
 # -- at the deployment
@@ -112,7 +115,8 @@ def _may_be_needed(timeline: Timeline, service: Service, specs: Mapping[str, Ser
 
 
 def _list_obstacles(timeline: Timeline, service: Service, specs: Mapping[str, ServiceSpec]) -> tuple[Obstacle, ...]:
-    """List what successors need of a service. What it has shared with a member so far, they can go on sharing."""
+    """List the resources of a leaving service that its successors need. A resource that it already shares with a
+    service of the stack is no obstacle, because they can go on sharing it."""
     stack, leaver = timeline.stack, NamedSpec(service.name, service.spec)
     known = service.departure.obstacles if service.departure else ()
     obstacles = []
@@ -245,7 +249,7 @@ def _has_lasted(tables: ClusterTables, member: Service, now_ms: int) -> bool:
 
 
 def _choose_who_serves(tables: ClusterTables, service: Service, departure: Departure, now_ms: int) -> Departure:
-    """Hand domains and proxied ports over once all heirs are ready, and take them back if one of those ends."""
+    """Hand domains and proxied ports over once all heirs are ready, and take them back if an heir stops running."""
     heirs = list_heirs(tables.services, service)
     if not heirs:
         return replace(departure, phase="serving")

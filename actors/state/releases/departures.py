@@ -59,7 +59,8 @@ def judge_handover(tables: ClusterTables, change: Change, command: c.JudgeHandov
 
 
 def find_last_decision(tables: ClusterTables, leaver: Service) -> int:
-    """Return the last log entry that has changed the stack of a leaving service, or deployed it without that."""
+    """Return the index of the last log entry that has changed the stack of a leaving service, or has deployed the stack
+    without that service."""
     assert leaver.departure is not None
     changed = [max(service.updated_index, service.stack_index) for service in tables.services.of_stack(leaver.stack)]
     return max(leaver.departure.last_index, *changed)

@@ -1,6 +1,6 @@
 """Names what differs between two versions of a service. Names are never secret, unlike values.
 
-Log entries depend on this file, so another result needs new rules. To improve the choice of a rollback, filter or
+Log entries depend on this file, so changing its results needs new rules. To improve the choice of a rollback, filter or
 extend the result in `plans.py` or `choice.py`.
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 from ..specs.service import ServiceSpec, in_notation_of, in_order_of
 
 MAX_VARIABLES = 20
-"""If more of them differ, they count as one change, `env`."""
+"""If more environment variables than this differ, they count as a single change, `env`."""
 _OTHER_FIELDS = [
     name for name in ServiceSpec.__struct_fields__ if name not in ("replicas", "image", "force_update", "env")
 ]

@@ -16,7 +16,8 @@ from .reading import Timeline
 
 
 class KeptChange(NamedTuple):
-    """A rollback cannot undo `release`, because it keeps these `changes`. It would undo the release `instead`."""
+    """Rollbacks preserve these `changes` of `release`, so that release cannot be undone. A rollback would undo the
+    earlier release numbered `instead`."""
 
     release: int
     changes: dict[str, tuple[str, ...]]
@@ -24,7 +25,7 @@ class KeptChange(NamedTuple):
 
 
 class Rejection(NamedTuple):
-    """Services that would return to the versions from which `rollback` took them."""
+    """Services that would return to the versions that the earlier `rollback` replaced."""
 
     rollback: Release
     services: tuple[str, ...]
@@ -34,8 +35,8 @@ Doubt = KeptChange | Rejection
 
 
 def find_kept_change(timeline: Timeline, undone: Mapping[str, Version], number: int) -> KeptChange | None:
-    """Find the newest deployment whose changes a rollback keeps. The `undone` versions, of the release with this
-    `number`, are the oldest that only differ from what runs in such changes."""
+    """Find the newest deployment whose changes a rollback would preserve. `undone` are the versions of release
+    `number`. They are the oldest versions that differ from what runs only in such preserved changes."""
     later = [release for release in timeline.releases if release.number > number]
     for release in reversed(later):
         if release.restores is not None:
@@ -68,7 +69,7 @@ def list_rejections(timeline: Timeline, returning: Mapping[str, Version]) -> lis
 
 
 def _find_rejection(timeline: Timeline, name: str, version: Version) -> int:
-    """Return the number of the rollback that has last ended a version with this content, or 0."""
+    """Return the number of the last rollback that replaced a version with this content, or 0."""
     for before, release in reversed([*pairwise(timeline.releases)]):
         if release.changes.get(name, RESCALED) == RESCALED:
             continue
@@ -82,7 +83,7 @@ def _find_rejection(timeline: Timeline, name: str, version: Version) -> int:
 
 
 def _find_replaced(history: ReleaseHistory, name: str, before: Release, release: Release) -> Version | None:
-    """Return the version that a release has taken from a service. `before` is the preceding release."""
+    """Return the version of a service that a release has replaced or removed. `before` is the preceding release."""
     if release.changes[name] == REMOVED:
         return history.versions_in(before).get(name)
     brought_id = release.services[name]

@@ -1,6 +1,6 @@
-"""Gives the versions that a rollback restores the guards of the releases that it passes, with their owners.
+"""Carries the guards of the releases that a rollback skips, and their owners, over to the versions that it restores.
 
-Log entries depend on this file, so another result needs new rules. To improve the choice of a rollback, filter or
+Log entries depend on this file, so changing its results needs new rules. To improve the choice of a rollback, filter or
 extend the result in `plans.py` or `choice.py`.
 """
 
@@ -36,8 +36,8 @@ def keep_passed_guards(restored: Versions, passed: Iterable[Versions], running: 
 
 
 def _could_expose(restored: ServiceSpec, routes: list[Domain], running: Version | None) -> bool:
-    """Check whether these guarded routes concern a spec. A domain that has come and gone need not return if the
-    rollback opens nothing."""
+    """Check whether these guarded routes are relevant to a restored spec. A domain that was added and later removed
+    need not be restored, as long as the rollback exposes nothing."""
     if running is None or (running.spec.domains, running.spec.ports) != (restored.domains, restored.ports):
         return True
     if not restored.domains:
@@ -52,7 +52,8 @@ def find_owners(versions: Iterable[Version]) -> dict[str, bool]:
 
 
 def with_owners(version: Version, owners: Mapping[str, bool]) -> Version:
-    """Record whose guards a version has. One that was merged from several is an administrator's if any of them is."""
+    """Record which guards of a version belong to a stack's token. A guard that was merged from several belongs to an
+    administrator if any of them does."""
     own = [digest for digest in guards_of(version.spec) if owners.get(digest, all(owners.values()))]
     return replace(version, token_guards=tuple(own))
 

@@ -1,4 +1,5 @@
-"""The images that hosts keep, so that a rollback gets the one that its version had, and the builds that it undid."""
+"""Lists the images that hosts keep so that a rollback gets the exact image of its version, and the builds that
+rollbacks have undone."""
 
 from __future__ import annotations
 
@@ -22,7 +23,8 @@ def list_rollback_builds(tables: ClusterTables, known_local: Collection[str]) ->
 
 
 def may_be_local_image(pinned: str, spec: ServiceSpec) -> bool:
-    """Check whether no registry may have a pinned image. Builds can have a digest, but always set `force_update`."""
+    """Check whether a pinned image might not be in any registry. A local build can have a digest, but always sets
+    `force_update`."""
     return bool(pinned) and (pinned.startswith("sha256:") or bool(spec.force_update) or spec.pull_policy == "never")
 
 

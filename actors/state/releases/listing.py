@@ -14,11 +14,12 @@ from .reading import ReleaseOutcome, Timeline
 
 ListedOutcome = ReleaseOutcome | Literal["untested"]
 _WORST_FIRST: tuple[ListedOutcome, ...] = ("failed", "crashing", "overtaken", "in-progress", "worked", "untested")
-"""A release is only untested if nothing that it has changed has run. Otherwise, `list_untested` names the rest."""
+"""The outcomes, worst first. A release is only untested if none of the services that it has changed has run. Otherwise,
+`list_untested` names those that have not."""
 
 
 def state_release_outcome(timeline: Timeline, release: Release, now_ms: int) -> ListedOutcome:
-    """Return the worst outcome among the services that a release answers for."""
+    """Return the worst outcome among the services that a release is responsible for."""
     if release.lost_failure:
         return "failed"
     changed = timeline.changed_versions(release)

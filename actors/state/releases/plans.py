@@ -50,7 +50,8 @@ class Rollback(NamedTuple):
     expired: tuple[str, ...] = ()
     """The services that cannot return."""
     follows_fallback: bool = False
-    """Whether it undoes what has worked, although the user may mean a failure that has been undone already."""
+    """Whether this rollback undoes a release that worked, although the user may mean a later failure that has already
+    been undone."""
     doubts: tuple[Doubt, ...] = ()
     """Further reasons why the user may mean something else."""
     repaired: Mapping[str, int] = {}
@@ -188,7 +189,8 @@ def _plan_update(timeline: Timeline, service: Service, version: Version) -> Roll
 
 
 def _add_steps(timeline: Timeline, rollback: Rollback, version: Version) -> Rollback:
-    """Let a service return with the `pre_start` steps of that version. Newer ones must not get at its data later."""
+    """Add the `pre_start` steps of the restored version to a service's rollback. Newer steps are removed, so that they
+    cannot touch its data later."""
     command = rollback.command
     steps = _keep_present_settings(timeline, _find_steps(timeline, command.service, version))
     present = steps_of(timeline.services[command.service], timeline.tables.services)
@@ -242,7 +244,8 @@ def plan_return(tables: ClusterTables, removed: RemovedService) -> Rollback:
 
 
 def _list_others(tables: ClusterTables, stack: str, concerned: Collection[str]) -> tuple[str, ...]:
-    """List what the rollback of one service leaves alone. It may need the services that are leaving."""
+    """List the services that the rollback of one service leaves alone. This includes the leaving services, which the
+    restored version may need."""
     leaving = [service for service in tables.services.departing() if service.stack == stack]
     services = *list_services(tables, stack), *leaving
     return tuple([service.name for service in services if service.name not in concerned])
@@ -290,7 +293,8 @@ def _running(timeline: Timeline) -> dict[str, Version]:
 
 
 def _list_leaving(timeline: Timeline, target: Target) -> list[str]:
-    """List the services that the target lacks. They stay if they may be the successors of expired ones."""
+    """List the services that a rollback removes because the target lacks them. None are removed if some services of the
+    target have expired, because they may be the successors of those."""
     if _list_expired(timeline, target.release):
         return []
     return [name for name in timeline.services if name not in target.release.services]
@@ -366,7 +370,8 @@ def _with_major_upgrade(timeline: Timeline, name: str, version: Version) -> Vers
 
 
 def _without_expired_dependencies(timeline: Timeline, spec: ServiceSpec) -> ServiceSpec:
-    """A service would wait forever for one that cannot return."""
+    """Drop the dependencies on services that have expired. They cannot return, so the service would wait for them
+    forever."""
     expired = [
         name
         for name in spec.depends_on
@@ -381,7 +386,8 @@ def _without_expired_dependencies(timeline: Timeline, spec: ServiceSpec) -> Serv
 
 
 def _count_replicas(timeline: Timeline, name: str, target: Release) -> int:
-    """Return the present number of replicas, unless a file that is being undone has set it."""
+    """Return the number of replicas after a rollback: the present number, unless a release that is being undone has set
+    it."""
     replicas = timeline.versions[name][-1].spec.replicas
     for release in reversed(timeline.releases):
         before, after = release.rescaled.get(name, (replicas, replicas))

@@ -1,6 +1,6 @@
 """Reads a history of releases together with the services that exist now.
 
-Log entries depend on this file, so another result needs new rules. To improve the choice of a rollback, filter or
+Log entries depend on this file, so changing its results needs new rules. To improve the choice of a rollback, filter or
 extend the result in `plans.py` or `choice.py`.
 """
 
@@ -75,7 +75,8 @@ def list_services(tables: ClusterTables, stack: str) -> list[Service]:
 
 
 def find_last_change(tables: ClusterTables, stack: str, name: str) -> int:
-    """Return the last log entry that has changed or removed a service of the stack or, without one, this service."""
+    """Return the index of the last log entry that has changed or removed a service of the stack or, if `stack` is
+    empty, the service `name`."""
     if stack:
         removals = [removed.index for removed in tables.removed.values() if removed.stack == stack]
         return max([version_of_stack(tables.services.of_stack(stack)), *removals])
