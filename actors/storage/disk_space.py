@@ -14,7 +14,7 @@ from ..portable.files import allocated_bytes
 MIB = 1 << 20
 FREE_SHARE = 10
 FREE_MIB = 3 * 1024
-"""A disk is nearly full once less than a tenth of it is free, and less than this."""
+"""A disk is nearly full once its free space is below both a tenth of its size and this number of MiB."""
 FULL_MIB = 16
 """A disk is full once less than this is free. A container needs a few mebibytes to start."""
 _MOST_FILES = 100_000

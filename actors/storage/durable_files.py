@@ -16,13 +16,12 @@ from .reserve import release_reserve
 PRIVATE, PUBLIC = 0o600, 0o644
 """The modes of files that only their owner can read, and that everyone can."""
 _MAX_ATTEMPTS = 4
-"""How often a write is tried on a full disk, because an application may be faster at taking the space that was
-released."""
+"""How often a write is attempted on a full disk, because an application may take the released space first."""
 
 
 def replace_file(file: Path, data: bytes, *, mode: int = PRIVATE, owner: tuple[int, int] | None = None) -> None:
-    """Give a file this content, see `replacing`. In a data directory, a full disk costs a part of the reserve. Raises
-    OSError."""
+    """Replace the content of a file atomically; see `replacing`. If the disk of a data directory is full, a part of the
+    reserve is released for the write. Raises OSError."""
     for attempts_left in reversed(range(_MAX_ATTEMPTS)):
         try:
             with replacing(file, mode=mode, owner=owner) as new:

@@ -1,7 +1,7 @@
-"""Encrypts what the log, snapshots and backups contain, with keys that are stored elsewhere.
+"""Encrypts the contents of the log, snapshots and backups, with keys that are stored elsewhere.
 
-The cipher is AES-SIV (RFC 5297). It needs no random numbers that must never repeat, and notices changes, also of the
-place for which something was encrypted.
+The cipher is AES-SIV (RFC 5297). It needs no unique nonces. It detects modified data, and data that was moved from the
+place for which it was encrypted.
 """
 
 from __future__ import annotations

@@ -57,7 +57,7 @@ class HomeFile(msgspec.Struct, frozen=True, kw_only=True):
     nodes: tuple[NodeSpec, ...]
     """The nodes that belong here now."""
     first: tuple[str, ...]
-    """The first nodes that have never left."""
+    """The cluster's initial nodes, except for any that have ever left."""
     made: tuple[str, ...] = ()
     """The nodes that have storage."""
     base: int | None = None
@@ -75,7 +75,8 @@ class HomeFile(msgspec.Struct, frozen=True, kw_only=True):
     members: tuple[str, ...] = ()
     """The members of such a group, as far as this process knows. Empty: those it was started with."""
     counts: tuple[tuple[str, int], ...] = ()
-    """The incarnation of each storage when this was written. A file with a lower one is an older copy of itself."""
+    """The incarnation of each storage when home.json was written. A storage file with a lower incarnation is an
+    outdated copy."""
     counts_starts: bool = False
     """Whether `counts` is never behind by more than one start. Earlier versions updated it less often."""
     term: int = 0
@@ -169,7 +170,7 @@ class ClusterFolder:
         self.counts = dict(home.counts)
 
     def note(self, name: str, value: object) -> None:
-        """Store a value that may be lost, as it is if the disk is full."""
+        """Store a value whose loss is acceptable. If the disk is full, the value is not stored."""
         with suppress(OSError):
             write_checked(self.path / f"{name}.json", name, value, self._cipher)
 
@@ -203,8 +204,8 @@ class ClusterFolder:
         return {file: key for file, key in found.items() if key}
 
     def incarnations(self, home: HomeFile) -> dict[str, int]:
-        """Read the incarnation of each storage. Raises StorageDamaged if one has started more often than `home` says,
-        which was written before each further start."""
+        """Read the incarnation of each storage. Raises StorageDamaged if a storage has started more often than `home`
+        allows, because home.json is written before each further start."""
         found = {}
         for node, known in home.counts:
             file = node_file(self.path, node)
@@ -370,8 +371,8 @@ def _size(folder: str) -> int:
 
 
 def new_life() -> str:
-    """Return a random text that distinguishes a member that starts without data from all others that ever had its name
-    (`member_id`). Nothing in the folder can be used for this, because it may be an older copy of itself."""
+    """Return a random string that distinguishes a member that starts without data from all earlier members with its
+    name (`member_id`). It cannot be derived from the folder, which may be an outdated copy."""
     return token_hex(4)
 
 

@@ -46,8 +46,8 @@ class DataDisk:
         return ""
 
     def _write_probe(self) -> None:
-        """Write and sync one byte. It is always the same byte of the file, so that a full disk cannot take its block
-        away."""
+        """Write and sync one byte. The same byte of the file is always overwritten, so that it keeps its block on a
+        full disk."""
         descriptor = os.open(self._folder / _PROBE, os.O_WRONLY | os.O_CREAT, 0o600)
         try:
             os.write(descriptor, b"\n")

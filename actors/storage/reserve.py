@@ -1,11 +1,11 @@
-"""Keeps disk space for the time when an application has filled the disk.
+"""Reserves disk space for the time when an application has filled the disk.
 
-Space that is simply given back would go to that application. So the log of each node gets its space in advance, beyond
-the end of its file, and other files get theirs from DATA/.disk-reserve, only as much as one write needs at the moment.
-File systems that copy on write, such as ZFS, cannot promise space in advance.
+Space that is simply released would go to that application. The log of each node therefore gets its space in advance,
+beyond the end of its file. Other files get space from DATA/.disk-reserve, but only as much as the current write needs.
+Copy-on-write file systems, such as ZFS, cannot guarantee space in advance.
 
-The file system needs blocks of at least 4 KiB, which ext4 has from a size of 512 MiB. SQLite writes one byte in every
-4 KiB of the log's index and maps all of it, so a full disk with smaller blocks can end the process with SIGBUS.
+The file system needs blocks of at least 4 KiB, which ext4 has from a size of 512 MiB. SQLite writes one byte in every 4
+KiB of the log's index and maps all of it, so a full disk with smaller blocks can end the process with SIGBUS.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ from .disk_space import MIB, disk_of
 RESERVE = ".disk-reserve"
 RESERVE_MIB = 32
 LOG_MIB = 16
-"""Enough for a few thousand writes. For more, SQLite would also have to enlarge its index of the write-ahead log."""
+"""The space that is allocated in advance for each log, enough for a few thousand writes. For more, SQLite would also
+have to enlarge its index of the write-ahead log."""
 SPARE_MIB = 64
 """Reserving leaves this much free, so that it never fills a disk itself."""
 _SLICE_MIB = 4

@@ -137,7 +137,8 @@ class SimulatedStorage:
         self._synced = len(self._file)
 
     def lose_power(self, random: RandomStream) -> None:
-        """Data that was not synced is lost or damaged: a part of it was written, or written with errors."""
+        """Simulate a power failure. Data that was not synced is lost or damaged: only a part of it is written, possibly
+        with errors."""
         unsynced = len(self._file) - self._synced
         if unsynced:
             keep = int(random.random() * (unsynced + 1))

@@ -61,8 +61,9 @@ single write, and deleting the files loses their contents in any case."""
 PIECE_BYTES = 256 << 10
 """The size of the rows that contain a snapshot, so that a part of it can be read and checked separately."""
 MAX_ROWS = 16
-"""The entries that one statement inserts. Each statement passes the interpreter to other threads several times, which
-costs more than SQLite's work. Each number of rows is a statement of its own in the connection's cache."""
+"""The maximum number of entries that one statement inserts. Each statement releases the GIL several times, which costs
+more than SQLite's own work. On the other hand, each number of rows needs a separate statement in the connection's
+cache."""
 
 _TABLES = (
     "CREATE TABLE log (idx INTEGER PRIMARY KEY, term INTEGER NOT NULL, payload BLOB NOT NULL, crc INTEGER NOT NULL)",
@@ -114,13 +115,13 @@ class _Mark(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class SqliteStorage:
-    """The file of one member. `initial` is the data of a new one. None: the file must exist.
+    """The SQLite file of one member. `initial` is the data of a new file; if it is None, the file must exist.
 
-    Files of another cluster or node are rejected, so that mistaking one for another cannot cause wrong votes. The
-    incarnations of a new file start above `above`, which earlier members with the same name have not reached. `mend`
-    says what to do about damage. A file with an incarnation below `least` is an older copy of itself. `before_start`
-    is called with the present incarnation before that increases again. With a `cipher`, payloads and snapshots are
-    encrypted. `load` also encrypts any that were stored unencrypted, or with an earlier key.
+    Files of another cluster or node are rejected, so that a mix-up cannot cause wrong votes. The incarnations of a new
+    file start above `above`, which earlier members with the same name have not reached. `mend` tells the user what to
+    do about damage. A file with an incarnation below `least` is an outdated copy. `before_start` is called with the
+    current incarnation before it increases again. With a `cipher`, payloads and snapshots are encrypted. `load` also
+    encrypts any that were stored unencrypted, or with an earlier key.
     """
 
     def __init__(
@@ -355,7 +356,8 @@ class SqliteStorage:
 
     @contextmanager
     def _reading(self) -> Iterator[None]:
-        """Convert SQLite's errors about invalid content to ours, which name the file, and close it."""
+        """Convert SQLite's errors about invalid content to storage errors that name the file. The file is closed after
+        an error."""
         try:
             yield
         except StorageBroken:

@@ -47,8 +47,8 @@ _BY_CODE = {form.code: form for form in _FORMS.values()}
 
 
 def store_value(value: Any) -> Any:
-    """Convert a value to what msgpack returns unchanged. Warns the caller of a shared object if a type is lost
-    nevertheless. Raises InvalidRequest."""
+    """Convert a value to a form that survives a round trip through msgpack. If a type is still lost, warn the caller of
+    the shared object. Raises InvalidRequest."""
     lost: set[str] = set()
     try:
         stored = _convert(value, lost)

@@ -34,15 +34,16 @@ class Actor(pykka.Actor):
     """On the live clock, the actor has its own thread, because it blocks (disk, engine, socket)."""
 
     may_block: ClassVar[bool] = False
-    """A handler may take long, although it rarely does, so a thread of its own would cost more than it helps. On the
-    live clock, the other actors soon continue on an additional thread."""
+    """Whether a handler occasionally takes long, but so rarely that a dedicated thread would cost more than it helps.
+    On the live clock, the other actors then soon continue on an additional thread."""
 
     is_urgent: ClassVar[bool] = False
-    """On the live clock, the actor has its turn before all others that wait for a shared thread. For few actors."""
+    """On the live clock, the actor runs before all others that wait for a shared thread. Use this for only a few
+    actors."""
 
     may_be_abandoned: ClassVar[bool] = False
-    """Closing a live system hardly waits for a running handler of this actor, because it depends on a program that may
-    never answer. Needs `dedicated_thread`."""
+    """Whether a live system that is closing waits only briefly for this actor's running handler, because the handler
+    depends on a program that may never answer. Requires `dedicated_thread`."""
 
     context: Context
     _pykka_actor: pykka.Actor | None = None

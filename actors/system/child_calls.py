@@ -15,8 +15,9 @@ _CODE = "import pickle as p, sys; call, given = p.load(sys.stdin.buffer); p.dump
 
 
 def call_without_loading(library: str, function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
-    """The result of a function without side effects, from a child unless this process has the library anyway. If the
-    child fails, the function is called here, and raises its errors. Arguments pass a pipe, so they may be secrets."""
+    """Call a function without side effects in a child process, unless this process has already imported `library`. If
+    the child fails, the function is called in this process, where it raises its errors. Arguments are passed through a
+    pipe, so they may contain secrets."""
     if library in sys.modules:
         return function(*arguments)
     try:

@@ -78,7 +78,7 @@ class ActorLog(logging.LoggerAdapter[logging.Logger]):
     """The logger `raftyard`, which adds the actor's name to each line."""
 
     def process(self, msg: Any, kwargs: MutableMapping[str, Any]) -> tuple[Any, MutableMapping[str, Any]]:
-        """Only called for lines that are written."""
+        """Prefix the message with the actor's name. This is only called for lines that are actually logged."""
         return f"{self.extra['actor']}: {msg}" if self.extra else msg, kwargs
 
 
@@ -149,16 +149,16 @@ class Context(ABC):
         dead letter."""
 
     def request(self, to: str, message: Any, *, ref: int = 0, timeout_s: float = 10.0) -> None:
-        """Send a request that code outside of actors would `ask`. This incarnation receives one `Answered` with the
-        same `ref`, even if its mailbox is full."""
+        """Send a request without waiting, as the counterpart of `ask` inside actors. This incarnation receives one
+        `Answered` with the same `ref`, even if its mailbox is full."""
         self.system.start_request(to, message, lambda answer: self.after_ns(0, answer), ref, timeout_s)
 
     def deliver(self, delay_ns: int, to: str, message: Any, valid: Callable[[], bool] | None = None) -> None:
         """Put a message into the mailbox of another actor after a delay; 0 is immediately.
 
-        `valid` is called on arrival. If it returns False, the message becomes a dead letter, "link-cut". If this
-        actor overrides `intake`, it is never called while a handler or the intake of this actor runs in another
-        thread.
+        `valid` is called on arrival. If it returns False, the message becomes a dead letter with the reason "link-cut".
+        If this actor overrides `intake`, `valid` is never called while a handler or the intake of this actor runs in
+        another thread.
         """
         arrival = (to, message, valid, self.cell, self.origin, self.cause)
         if delay_ns <= 0:

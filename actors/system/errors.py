@@ -92,8 +92,8 @@ class Interrupted(BaseException):
 
 
 class SystemClosed(ActorError):
-    """The system has been closed and accepts no more actors or requests. `is_forked`: it runs, but in the process from
-    which this one was forked."""
+    """The system has been closed and accepts no more actors or requests. With `is_forked`, the system is still running,
+    but in the process from which this one was forked."""
 
     def __init__(self, *, is_forked: bool = False) -> None:
         self.is_forked = is_forked

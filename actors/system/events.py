@@ -80,7 +80,8 @@ class EventLog:
             return event.seq
 
     def since(self, seq: int = 0) -> tuple[Event, ...]:
-        """The events after `seq`, oldest first. Old events are removed: compare the first one's seq with `seq + 1`."""
+        """Return the events after `seq`, oldest first. Old events are discarded; to detect a gap, compare the first
+        event's seq with `seq + 1`."""
         with self._lock:
             missing = self.last_seq - seq
             newest = len(self._ring)

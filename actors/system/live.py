@@ -229,7 +229,8 @@ class Live(System):
         self._own_threads.discard(thread)
 
     def _hand_over(self, turns: deque[Cell]) -> None:
-        """Pass the remaining actors to the shared threads, also while a handler blocks this one."""
+        """Pass the remaining actors to the shared threads. This is also called while a handler blocks the thread that
+        was going to run them."""
         while turns:
             try:
                 self._queue.put(turns.popleft())
@@ -516,7 +517,8 @@ class _TimerThread:
                 self._happen(thing)
 
     def _wait_for_due(self, check_ns: int) -> list[Scheduled] | None:
-        """Return everything that is due, in order, by `check_ns` at the latest. Returns None at the end."""
+        """Wait until something is due, but no longer than until `check_ns`, and return the due items in order. Return
+        None once the thread has to end."""
         with self._condition:
             while not self._has_ended:
                 now = self._system.now_ns

@@ -1,7 +1,7 @@
-"""Long work of actors on the shared threads of a `Live` system: one piece at a time, however many actors have some.
+"""Schedules the long work of actors on the shared threads of a `Live` system, one piece at a time across all actors.
 
-Handlers in Python never run at the same time, so more threads would not finish sooner. With all but one of them free,
-short messages such as the heartbeats of a leader wait for no work.
+Python handlers never run in parallel, so more threads would not finish sooner. Because all threads but one stay free,
+short messages such as a leader's heartbeats do not wait behind long work.
 """
 
 from __future__ import annotations
@@ -58,7 +58,8 @@ class LongWork:
             self.ended(current)
 
     def _take_next(self) -> Timer | None:
-        """Called with the lock. Pieces of actors that have ended need no turn."""
+        """Make the next piece the current one, skipping pieces whose actors have ended. The caller must hold the
+        lock."""
         waiting = self._waiting
         while waiting and not waiting[0].is_due():
             waiting.popleft()

@@ -10,7 +10,8 @@ from .stack import Stack
 
 POLL_NS = 1_000_000
 MAX_PATIENCE_NS = 2_000_000_000
-"""How long a system waits in vain for threads that are older than it. Most of them belong to somebody else."""
+"""How long a system waits without result for threads that were started before it. Most such threads are unrelated to
+the program."""
 
 
 def sleep_briefly() -> None:
@@ -61,6 +62,7 @@ class OtherThreads:
 
 
 def _list_others() -> list[threading.Thread]:
-    """Threads that Python has not started, such as pytest-xdist's, seem to live forever, so they are left out."""
+    """List the other threads. Threads that Python has not started, such as pytest-xdist's, are left out, because they
+    seem to live forever."""
     this = threading.current_thread()
     return [t for t in threading.enumerate() if t is not this and not isinstance(t, Stack | threading._DummyThread)]

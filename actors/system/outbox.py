@@ -40,7 +40,7 @@ class Outbox(Generic[_Value]):
             self._handle_next()
 
     def close(self, timeout_s: float) -> None:
-        """Pass on the waiting values as far as there is time, and accept no more."""
+        """Stop accepting values, and allow up to `timeout_s` for the waiting values to be handled."""
         with self.lock:
             self._is_closed = True
             self.lock.notify()

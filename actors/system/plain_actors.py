@@ -47,7 +47,7 @@ _REFUSED_HOOKS = [
 
 class _ThisThread(local):
     system: System | None = None
-    """Where Pykka actors that are created now belong."""
+    """The system in which Pykka actors that this thread creates will run."""
 
 
 _thread = _ThisThread()

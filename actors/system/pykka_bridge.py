@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 
 _logger = logging.getLogger("raftyard")
 pykka_logger = logging.getLogger("pykka")
-"""For ordinary Pykka actors, with Pykka's messages: programs configure this logger, and their tests read it."""
+"""The logger for ordinary Pykka actors. It gets Pykka's own messages, because programs configure this logger, and their
+tests read it."""
 
 
 @dataclass(frozen=True)
@@ -33,7 +34,7 @@ class FromPykka:
     message: Any
     has_caller: bool
     visits: dict[str, int] = field(default_factory=dict, compare=False, repr=False)
-    """In virtual time, see one_clock/polling.py."""
+    """The visits by which polling is detected in virtual time; see one_clock/polling.py."""
 
     @property
     def is_stop(self) -> bool:

@@ -19,9 +19,9 @@ from types import FrameType
 from .errors import Interrupted
 
 MAX_IDLE_S = 3.0
-"""The real time after which a handler that neither returns nor computes is examined."""
+"""The real time after which a handler is examined if it has neither returned nor used the CPU."""
 MAX_BLOCKED_S = 60.0
-"""The real time after which nobody expects it to return."""
+"""The real time after which a blocked handler is assumed never to return."""
 CHECK_S = 0.1
 _LOCK = re.compile(r"^with\b|\.(?:acquire|get)\(")
 _SOCKET = re.compile(r"\.(?:recv|recvfrom|recv_into|_?accept)\(|\bselect\.select\(|_selector\.")
@@ -43,7 +43,8 @@ def current_stack() -> Stack | None:
 
 @contextmanager
 def interruptible() -> Iterator[None]:
-    """Run code of the program. If one of its waits is interrupted, so is this block, whatever the code catches."""
+    """Wrap a block of the program's code. If one of its waits is interrupted, the interruption is raised again at the
+    end of the block, even if the code has caught it."""
     try:
         yield
     finally:
@@ -54,7 +55,8 @@ def interruptible() -> Iterator[None]:
 
 
 def is_at_lock(frame: FrameType | None) -> bool:
-    """Check whether a blocked thread seems to wait for a lock or a SimpleQueue. Only its line of code tells."""
+    """Check whether a blocked thread seems to wait for a lock or a SimpleQueue. The only evidence is its current line
+    of source code."""
     return _LOCK.search(_read_line(frame)) is not None
 
 
@@ -94,7 +96,7 @@ class Stack(Thread):
     def __init__(self, name: str) -> None:
         super().__init__(name=f"raftyard-{name}", daemon=True)
         self.interruption: Interrupted | None = None
-        """What every wait raises, until the code of the program has been left."""
+        """The exception that every wait raises until control has left the program's code."""
         self._work: Callable[[], object] | None = None
         self._error: BaseException | None = None
         self._is_over = False

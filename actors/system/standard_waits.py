@@ -42,7 +42,7 @@ class _OpenSystems:
         tell_if_forked(self)
 
     def forked(self) -> None:
-        """A forked process has none of their stacks."""
+        """Forget all systems, because a forked process has none of their stacks."""
         self.lock = threading.Lock()
         # Replaced instead of changed, so that readers need no lock: a signal handler may wait, too.
         self.threads: dict[Waits, frozenset[threading.Thread]] = {}
@@ -134,7 +134,8 @@ def _wait(self: threading.Condition, timeout: float | None = None) -> bool:
 
 
 def _is_starting_thread() -> bool:
-    """`Thread.start` waits for an event. If others ran meanwhile, real time would decide their order."""
+    """Check whether the caller is `Thread.start`, which waits for an event. That wait must stay real: if others ran
+    meanwhile, real time would decide their order."""
     caller = sys._getframe(2).f_back
     return caller is not None and caller.f_code.co_name == "start" and caller.f_globals is vars(threading)
 
@@ -145,14 +146,16 @@ def _read_clock() -> float:
 
 
 class _Sleep:
-    """Not a function, which would become a method where a class keeps `time.sleep` as an attribute."""
+    """The replacement for `time.sleep`. It is a callable object, because a function would become a method in a class
+    that stores `time.sleep` as an attribute."""
 
     def __call__(self, seconds: float, /) -> None:
         waits = find_program(sys._getframe(1))
         self.sleep(seconds, takes_real_time=waits is None or not waits.system.one_clock)
 
     def sleep(self, seconds: float, /, *, takes_real_time: bool) -> None:
-        """`takes_real_time` only applies to the test, which may be waiting for another process."""
+        """Sleep in virtual time. With `takes_real_time`, the test also sleeps in real time, because it may be waiting
+        for another process. Actors never do."""
         waits = find_simulation()
         if waits is None or not seconds >= 0:
             _real_sleep(seconds)

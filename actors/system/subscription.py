@@ -40,7 +40,7 @@ class Subscription(Generic[_Event]):
             self._outbox.put(event)
 
     def close(self, timeout_s: float) -> None:
-        """Pass on the waiting events, as far as there is time."""
+        """Close the subscription, and allow up to `timeout_s` for the waiting events to be handled."""
         self._outbox.close(timeout_s)
 
     def _call(self, event: _Event) -> None:

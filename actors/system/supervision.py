@@ -182,7 +182,7 @@ class Supervision(ABC):
             self._give_up(cell, "stopped")
 
     def _give_up(self, cell: Cell, end: Literal["stopped", "gave-up"]) -> None:
-        """Between two incarnations, there is no actor to notify."""
+        """End a cell between two incarnations, when there is no actor to notify."""
         cell.state, cell.end = State.ENDING, end
         self._wind_down(cell)
 
@@ -213,7 +213,7 @@ class Supervision(ABC):
         self._end(cell)
 
     def _escalate(self, cell: Cell) -> None:
-        """A parent whose child was given up crashes, unless the child is never restarted."""
+        """Crash the parent of an actor that was given up, unless the actor was never meant to restart."""
         if self._is_closed or (cell.parent is not None and cell.parent.state in (State.STOPPING, State.ENDING)):
             return  # It would not have been restarted in any case.
         if cell.restart.limit == 0:
@@ -242,7 +242,7 @@ class Supervision(ABC):
             self._post_control(parent, Control.WIND_DOWN)
 
     def _abandon(self, cell: Cell) -> None:
-        """The parent does not wait for the end of this cell, whose handler may never end."""
+        """Detach a cell whose handler may never end, so that its parent does not wait for it."""
         with self._lock:
             parent, cell.parent = cell.parent, None
             if parent is not None and parent.children is not None:
@@ -269,7 +269,8 @@ class Supervision(ABC):
         )
 
     def _forget_watches(self, cell: Cell) -> None:
-        """Watches refer to names, and the next actor with this name has not requested them."""
+        """Remove the watches from and on a cell that has ended. Watches refer to names, so the next actor with this
+        name would otherwise inherit them."""
         for name in cell.watching or ():
             watched = self._cells.get(name)
             if watched is not None and watched.watchers:
@@ -286,7 +287,7 @@ class Supervision(ABC):
             self._notify(watcher, Terminated(name=cell.name, incarnation=cell.incarnation, reason=reason))
 
     def _notify(self, watcher: str, message: Terminated) -> None:
-        """Beyond the limit, because watchers must be notified."""
+        """Send `Terminated` to a watcher, even if its mailbox is full, because watchers must be notified."""
         cell = self._cells.get(watcher)
         if cell is not None and not cell.refuses:
             cell.mailbox.append((message, message.name, None, None))

@@ -554,7 +554,8 @@ class Virtual(System):
                 return True
 
     def _take_turn_now(self, name: str) -> None:
-        """The first message from outside is handled immediately. The remaining turn is harmless."""
+        """Handle the actor's first message immediately, if called from outside of handlers. The turn that stays queued
+        for it is harmless."""
         if not self._is_running and (cell := self._cells.get(name)) is not None:
             self._enter("crash()")
             try:
@@ -617,7 +618,7 @@ class _Digest:
         self._marked_ns = -1
 
     def mark(self, cell: Cell, item: Item, t_ns: int) -> None:
-        """A cell is about to handle an item."""
+        """Record that a cell is about to handle an item."""
         kind = type(item[0])
         mark = cell.marks.get(kind)
         if mark is None:
@@ -637,7 +638,7 @@ class _Digest:
         return code
 
     def name(self, cell: Cell) -> None:
-        """A cell has a new incarnation."""
+        """Record that a cell has a new incarnation."""
         self.fold(f"actor {cell.number} {cell.name} {cell.cls.__qualname__} {cell.incarnation}".encode())
 
     def fold(self, line: bytes) -> None:

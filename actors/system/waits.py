@@ -43,7 +43,8 @@ MAX_STEPS_OF_WAIT = 300_000
 """A wait without a timeout fails after this many steps and one virtual hour. Timers and polling would otherwise keep it
 going forever."""
 TIMER_LATENESS_NS = 1_000
-"""Real timers are never exactly on time, and programs rely on `now > deadline`. So each advances their clocks."""
+"""How far each expiring timer advances the program's clocks. Real timers are never exactly on time, and programs rely
+on `now > deadline`."""
 _HOUR_NS = 3600 * 10**9
 
 
@@ -113,7 +114,8 @@ class Waits:
     # -- who runs
 
     def begin_driving(self) -> None:
-        """Wait until no other thread runs the system. The program's threads do so while they wait for answers."""
+        """Wait until no other thread runs the system, and take over. The program's threads run the system while they
+        wait for answers."""
         self._driving.acquire()
         self._driver = get_ident()
         self.runs += 1
@@ -130,7 +132,7 @@ class Waits:
 
     @property
     def is_inside(self) -> bool:
-        """Whether the system has called the caller."""
+        """Whether the caller is running inside the system."""
         return self._driver == get_ident() or self.is_on_stack
 
     @property
@@ -232,12 +234,13 @@ class Waits:
         return is_resolved
 
     def _warn_if_polling_took(self, timeout_s: float) -> None:
-        """The timeouts of events, queues and threads have no message of ours that could say this."""
+        """Warn if a polling loop has used up the time of a wait. Timeouts of events, queues and threads raise no error
+        of ours whose message could explain this."""
         if timeout_s > 0 and (explanation := self.polling.explain_timeout(timeout_s)):
             self.notices.warn(f"a wait of the test has timed out{explanation}", sys._getframe())
 
     def count_check(self) -> None:
-        """The caller looks at a clock, a queue or the like, which may be a round of a loop that polls."""
+        """Count a check of a clock, a queue or the like, which may be a round of a polling loop."""
         self.polling.count_round(CHECK_NS, self._pause_loop)
 
     def read_clock_ns(self) -> int:
@@ -362,8 +365,8 @@ class Waits:
             raise _report_deadlock(what + self.describe_waiting() + self.polling.explain_timeout(waited_ns / 1e9))
 
     def _examine_blockage(self, runner: _Runner, blockage: Blockage) -> bool:
-        """Deal with a turn that takes long in real time. Returns True if a thread continues without turns. An actor
-        cannot, so this raises Deadlock if only others could end its wait."""
+        """Handle a turn that takes long in real time. Return True if the runner is a thread that now continues outside
+        of the simulation. An actor cannot do that, so this raises Deadlock if only other actors could end its wait."""
         frame = runner.stack.find_frame()
         if is_debugged(frame):
             blockage.restart()
@@ -478,7 +481,8 @@ class Waits:
 
 
 def _to_ns(timeout_s: float) -> int:
-    """The shortest timeout lets time pass, because callers retry until their deadline."""
+    """Convert a timeout to nanoseconds. Even the shortest positive timeout lets time pass, because callers retry until
+    their deadline."""
     return max(1, round(timeout_s * 1e9)) if timeout_s > 0 else 0
 
 

@@ -19,8 +19,8 @@ NEWEST_RULES = max(Rules)
 class Text(NamedTuple):
     """A text of a spec. The words of a command are one text, with \\0 between them.
 
-    field: where it is, for users. path: which of the texts there it is. kind: a `variable` is a credential if its name,
-    the end of the path, says so. A `secret` always is one.
+    field: the location of the text, as shown to users. path: distinguishes the texts within that field. kind: a
+    `variable` is a credential if its name, the last part of the path, suggests so. A `secret` is always a credential.
     """
 
     field: str

@@ -13,8 +13,8 @@ class Target(msgspec.Struct, frozen=True, kw_only=True):
     engine: str
     has_copy: bool = False
     heir_since: int = 0
-    """The revision at which the target became an *heir*. An heir may replace the source, so the source stops when it
-    loses contact with it."""
+    """The revision at which the target became an *heir*. An heir may replace the source, so the source stops if the
+    heir stops answering."""
     handed_over: int = 0
     """If this target was the source before, the `stopped_since` of its handover. A nonzero value means that it need not
     keep its data."""

@@ -98,7 +98,8 @@ _MAX_COMPARED_PAIRS = 256
 
 
 def are_among(numbers: Ints, others: Ints) -> Mask:
-    """Find the numbers that are among the others. np.isin alone takes 10 µs even for very few."""
+    """Return a mask of the `numbers` that occur in `others`. Short arrays are compared directly, because np.isin takes
+    10 µs even for very few numbers."""
     if not (numbers.size and others.size):
         return np.zeros(numbers.size, dtype=bool)
     if numbers.size * others.size > _MAX_COMPARED_PAIRS:

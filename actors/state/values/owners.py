@@ -6,8 +6,11 @@ import msgspec
 
 
 class OwnerRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """kind: `volume` or `network`. name: as the cluster calls it. has_driver: engines do not list such a volume, so it
-    is never known to be gone."""
+    """The stack that owns a volume or network.
+
+    kind: `volume` or `network`. name: the name in the cluster. has_driver: the volume has a driver. Engines do not list
+    such a volume, so it is never known to be gone.
+    """
 
     kind: str
     name: str

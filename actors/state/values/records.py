@@ -53,7 +53,8 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True):
     runtimes: tuple[str, ...] = ()
     """The runtimes that it supports besides simulated replicas (`specs.runtime_of`): `container`, `process`."""
     is_worker: bool = False
-    """Whether it does not vote, for `node.role`. Only updated while constraints of a service use it."""
+    """Whether the node is a worker, which does not vote. This is used for `node.role`, and only updated while a
+    service's constraints refer to that."""
     host_id: str = ""
     """Which host runs it; empty: the first one, or the only process."""
     engine: str = ""
@@ -65,7 +66,8 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True):
     machine: Machine = Machine()
     health: NodeHealth = "healthy"
     displaced: tuple[tuple[str, int], ...] = ()
-    """The replicated services that were on it when its drain began, each with how many replicas ran in the cluster."""
+    """The replicated services that were on the node when its drain began, each with the number of replicas that it then
+    had running in the cluster."""
 
 
 UpdateState = Literal["updating", "paused", "completed", "rollback_started", "rollback_paused", "rollback_completed"]
@@ -89,7 +91,7 @@ class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     message: str = ""
     completed_ms: int | None = None
     previous_ran: bool = True
-    """Whether the version to which a rollback leads was running, or had completed, when it was replaced."""
+    """Whether the version that a rollback would restore was running, or had completed, when it was replaced."""
     monitors_again: bool = False
     """Whether its replicas have failed although they run. After a resume, their monitoring begins again as soon as the
     log has the current time."""
@@ -129,15 +131,18 @@ class CronStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     left_out: int = 0
     missed: int = 0
     blocked: int = 0
-    """How many runs were skipped because of the last one."""
+    """How many runs were skipped because the last run had not finished."""
     durations_ms: tuple[int, ...] = ()
     """The durations of the earlier completed runs, oldest first."""
 
 
 class Lookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A deployment's question which image the service's name means now (`state/services/image_lookups.py`). index: the
-    deployment's log index. nodes: the numbers of the nodes that have not answered. pulls: the registry is asked
-    whatever `pull_policy` is. problem: why a node could not answer; this is kept after the last answer."""
+    """A deployment's request to find out which image the service's image name refers to now
+    (`state/services/image_lookups.py`).
+
+    index: the deployment's log index. nodes: the numbers of the nodes that have not answered. pulls: the registry is
+    asked regardless of `pull_policy`. problem: why a node could not answer; this is kept after the last answer.
+    """
 
     index: int
     nodes: tuple[int, ...]
@@ -296,8 +301,8 @@ class AssignedTasks(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 Listening = Literal["", "awaited", "required"]
-"""Whether a replica without a health check only counts as running once it listens. If it never does, one for which that
-is `required` fails, and the others are used as they are."""
+"""Whether a replica without a health check only counts as running once it listens. If the replica never listens, it
+fails with `required`, and is used anyway with `awaited`."""
 
 
 class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -318,7 +323,7 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     exposes."""
     is_job: bool = False
     allowed_writers: tuple[AllowedWriters, ...] = ()
-    """For each mount that the host checks for other writers."""
+    """The other writers that are allowed, for each mount that the host checks."""
     inherited_number: int | None = None
     """Replaces `number` in the names of anonymous volumes, if these are from a removed service."""
     expected_volumes: tuple[str, ...] = ()
@@ -333,21 +338,22 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     must_reopen_ports: bool = False
     """Whether listening is `required` for the ports that an earlier version had open."""
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
-    """Its own ports, each with the one to which their domains lead in the current version."""
+    """Pairs of a port of this version, and the port to which the current version routes the same domains."""
     has_volumes: bool = False
     """Whether the image declares volumes where the spec mounts nothing."""
     kept_image: str = ""
-    """Without `image`: the image to pin, whatever its name means on the node."""
+    """The image to pin while `image` is empty, regardless of what the image's name refers to on the node."""
     awaits_lookup: bool = False
     """Whether a pending lookup may still replace `kept_image` with a newer image."""
     is_spare: bool = False
-    """No replica is coming. The host only keeps the image for a failover, if it has time and room."""
+    """Whether the host only keeps the image for a failover, if it has time and room. No replica is about to start."""
     is_name_rejected: bool = False
-    """Whether the name of its image has come to mean one that was rolled back, which must not stand in for `image`."""
+    """Whether the image's name now refers to an image that was rolled back, which must not be used in place of
+    `image`."""
     may_finish_start: bool = False
     """Whether a replica that fails before it is ready may keep running for a while, since nothing needs its place."""
     is_last_attempt: bool = False
-    """Whether such a failure rolls the update back."""
+    """Whether a replica that fails before it is ready causes the update to be rolled back."""
     is_first_start: bool = False
     """Whether it is a database that has never listened (`state/services/starts/evidence.py`)."""
 
@@ -388,7 +394,7 @@ class Assignments(msgspec.Struct, frozen=True, kw_only=True):
     lookups: tuple[ImageLookup, ...] = ()
 
     kept_images: tuple[str, ...] = ()
-    """Images that are not needed now, but by a rollback."""
+    """Images that are not needed now, but that a rollback would need."""
     kept_slots: tuple[KeptSlot, ...] = ()
     """The kept slots on the node's engine."""
     ranks: tuple[tuple[str, str], ...] = ()

@@ -9,9 +9,9 @@ import msgspec
 from ..specs.service import ServiceSpec
 
 ADDED, REMOVED = ("added",), ("removed",)
-"""The changes of a service that a release has added or removed."""
+"""The values in `Release.changes` for a service that the release has added or removed."""
 RESCALED = ("replicas",)
-"""The changes of a service of which a release has only changed the number of replicas."""
+"""The value in `Release.changes` for a service of which only the number of replicas has changed."""
 
 RollbackKind = Literal["plain", "selected", "on-failure"]
 """How a rollback was requested: without a target, with one, or by a deployment that has failed."""
@@ -42,8 +42,8 @@ class Runs(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A spec and an exact image that a service has had. Restarts, scaling and `down` followed by `up` continue it.
-    Its `progress` and `runs` are final once another version has replaced it."""
+    """A spec and an exact image that a service has had. Restarts, scaling, and `down` followed by `up` do not create a
+    new version. `progress` and `runs` are final once another version has replaced this one."""
 
     id: int
     """Its position among the versions of its service, from 1."""
@@ -55,17 +55,18 @@ class Version(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     progress: Progress = "pending"
     runs: Runs = Runs()
     is_fallback: bool = False
-    """Whether an automatic rollback has returned to it, which is no release."""
+    """Whether an automatic rollback has returned to this version. Such a rollback does not count as a release."""
     service_number: int = -1
     number: int = 0
-    """The first `Service.version` that it had in the service with that number. A service that returns counts anew."""
+    """The first `Service.version` that this version had in the service with `service_number`. The count starts again
+    when a removed service returns."""
     template: int = 0
     has_volumes: bool = False
     token_guards: tuple[str, ...] = ()
     like_compose: bool = False
     trial: Literal["", "due", "failed"] = ""
-    """Set if it only counts as `worked` because it had nothing to run. due: it has had no replicas, or no run of its
-    schedule. failed: all runs of its schedule have failed."""
+    """Set if the version only counts as `worked` because it had nothing to run. due: it has had no replicas, or no
+    scheduled run. failed: all scheduled runs have failed."""
 
     @property
     def is_sound_fallback(self) -> bool:
@@ -99,7 +100,7 @@ class BackupWait(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Services whose new versions wait for backups (`state/releases/backups.py`)."""
 
     release: int
-    """The first one that waits. Later ones share its backups."""
+    """The first release that waits. Later releases share its backups."""
     index: int = 0
     """The last entry that has added services."""
     services: tuple[str, ...] = ()
@@ -110,7 +111,8 @@ class BackupWait(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A stack as a user's change has left it. Its outcome follows from the versions of the services in `changes`."""
+    """The state of a stack after a user's change. The release's outcome follows from the versions of the services in
+    `changes`."""
 
     number: int
     origin: Origin
@@ -122,24 +124,26 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """For a rollback: the release to which it returns, or 0 if that is unknown."""
     restores_one_service: bool = False
     restores_failure: bool = False
-    """Whether its user has selected something that had not worked."""
+    """Whether the user has chosen a rollback target that had not worked."""
     lost_failure: bool = False
     """Whether it has failed because of a service that has expired since."""
     rescaled: dict[str, tuple[int, int]] = {}
-    """The numbers of replicas before and after it, where its file has changed them."""
+    """The number of replicas before and after the release, for each service whose number the file has changed."""
     withdrawn_volumes: dict[str, tuple[str, ...]] = {}
     """See `Definition`."""
     document: str = ""
     variables: dict[str, str] = {}
     absent: tuple[str, ...] = ()
-    """Services that its file has kept while they were down. They become part of it when they return."""
+    """Services that the release's file has kept while they were down. They become part of the release when they
+    return."""
     backups: tuple[ReleaseBackup, ...] = ()
     rollback_kind: RollbackKind = "plain"
 
 
 class SavedReleases(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """The releases of a stack, or of a service without one, in a snapshot. Equal specs and documents are stored once:
-    instead of them, versions and releases are preceded by a position in `specs` and `documents`."""
+    """The releases of a stack, or of a service without a stack, as stored in a snapshot. Equal specs and documents are
+    stored only once, in `specs` and `documents`. Each version and release is paired with a position in these lists
+    instead."""
 
     subject: tuple[str, str]
     last_change: Origin

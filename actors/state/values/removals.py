@@ -34,14 +34,14 @@ class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True)
 
     definition: Definition
     index: int
-    """The log entry that did so."""
+    """The log entry that removed the service or its replicas."""
     stack: str = ""
     data_number: int | None = None
     """The number in the names of its anonymous volumes. None for a job, whose volumes are not kept."""
     shared_volumes: tuple[str, ...] = ()
     """The volumes that it had before hosts looked for other writers, and may go on sharing."""
     until_ms: int | None = None
-    """On the cluster clock. None until a leader has said what time it is."""
+    """When the record expires, on the cluster clock. None until a leader has recorded the current time."""
     brought_images: tuple[tuple[str, str], ...] = ()
     """The images that were brought for the service, if the definition has the image that it ran last
     (`services/kept_images.py`)."""
@@ -58,13 +58,14 @@ class PreviousDeployment(msgspec.Struct, frozen=True, kw_only=True, array_like=T
     document: str = ""
     variables: dict[str, str] = {}
     on_trial: tuple[str, ...] = ()
-    """The services that have yet to work with what that entry gave them."""
+    """The services that have not yet worked with the definitions from the entry `index`."""
     is_being_restored: bool = False
     """Whether that entry was a rollback to this deployment."""
     undone: PreviousDeployment | None = None
-    """What that rollback has replaced, if it had served. It becomes the target once the rollback has succeeded."""
+    """The deployment that this rollback has replaced, if it had served. It becomes the target of the next rollback once
+    this one has succeeded."""
 
     @property
     def definitions(self) -> tuple[Definition, ...]:
-        """All that the next rollback can need."""
+        """All definitions that the next rollback may need."""
         return self.services if self.undone is None else (*self.services, *self.undone.services)

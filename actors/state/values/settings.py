@@ -9,8 +9,11 @@ PRIORITY_GAP = 10
 
 
 class Settings(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """preemption: whether a service without room may displace others whose priority is lower by ten or more.
-    replace_after_s: for how long the replicas of any silent node are waited for; 0 = it depends on the node."""
+    """The settings of a cluster.
+
+    preemption: whether a service without room may displace others whose priority is lower by ten or more.
+    replace_after_s: how long to wait before replacing the replicas of an unresponsive node; 0 = it depends on the node.
+    """
 
     preemption: bool = False
     replace_after_s: float = 0.0

@@ -1,4 +1,4 @@
-"""Work that is done bit by bit, so that a node can do other things between: generators that yield after a few ms."""
+"""Long work as generators that yield every few ms, so that a node can do other things in between."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ T = TypeVar("T")
 
 
 def finished(slices: Generator[None, None, T]) -> T:
-    """What they return, made in one go."""
+    """Run such a generator to its end without pausing, and return its result."""
     while True:
         try:
             next(slices)

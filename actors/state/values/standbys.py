@@ -1,9 +1,10 @@
-"""What the log knows about a database with standbys: which of its three members may take writes.
+"""What the log knows about a database with standbys: which of its three members may accept writes.
 
-A commit is acknowledged once the primary and one standby have it on their disks. The log begins an epoch; members that
-hear of it are *sealed*, and say how much they have; the longest of two sealed members leads. Any two members include
-one that has each acknowledged commit, and leave the former primary nobody to confirm its commits. No clock is involved
-in that: timeouts only decide when to try. docs/decisions/standbys.md has the reasons.
+A commit is acknowledged once the primary and one standby have it on their disks. An election begins with a new epoch in
+the log. Members that learn of the epoch are *sealed*, and report how much data they have. Of two sealed members, the
+one with the longer history becomes the primary. This is safe because any two members include one that has every
+acknowledged commit, and because they leave the former primary without a standby to confirm its commits. Safety does not
+depend on clocks: timeouts only decide when to try. docs/decisions/standbys.md has the reasons.
 """
 
 from __future__ import annotations
@@ -20,13 +21,14 @@ Line = tuple[tuple[int, int], ...]
 """The ancestry of a history: its epochs, each with the offset at which it began."""
 FIRST: Line = ((0, 0),)
 EPOCHS_SKIPPED = 1_000
-"""The distance to the epochs of members that are ahead of a restored log. Those not heard yet may be further ahead."""
+"""How many epochs to skip if members are ahead of a restored log, because members that have not reported yet may be
+even further ahead."""
 
 _Item = TypeVar("_Item")
 
 
 class Position(msgspec.Struct, frozen=True, array_like=True):
-    """How much a member has. `line` ends with the epoch of its last record."""
+    """How far a member's data extends. `line` ends with the epoch of its last record."""
 
     line: Line
     offset: int
@@ -52,7 +54,8 @@ class Group(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 ADOPTED = Group(epoch=0, primary=0)
-"""A database that existed before. In epoch 0 it serves alone, as it always has, while the others copy it."""
+"""The initial group of a database that existed before it got standbys. In epoch 0, it keeps serving alone while the
+other members copy its data."""
 
 
 class Decision(msgspec.Struct, frozen=True, array_like=True):
@@ -103,9 +106,10 @@ class Database(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """A service with standbys. Its `volume` has the same name on the `engines` of all members. A member without a host
     has the engine None. The place of the volume is the engine of the last primary.
 
-    number: the log entry with which the group began. address: the address of the primary's container. secret: from the
-    first disk ID, which only the kernel of a member knew. has_lost_place: the last primary has lost its disk, and has
-    no successor yet. data_mount: where members have their data in anonymous volumes, which earlier versions accepted.
+    number: the log entry with which the group began. address: the address of the primary's container. secret: taken
+    from the first disk ID, which only the kernel of a member knew. has_lost_place: the last primary has lost its disk,
+    and has no successor yet. data_mount: where members have their data in anonymous volumes, which earlier versions
+    accepted.
 
     passed_over: the members that a user does not want as the next primary. rebuilding: a standby that a user wants to
     delete its data in this epoch.

@@ -10,15 +10,18 @@ BackupJobKind = Literal["backup", "check", "list", "restore"]
 """check: read and verify all data of the newest backup. list: read which ones the repository contains. restore:
 replace the data of the volume, whose replicas wait for that."""
 EMPTY = "empty"
-"""The history of all backups that contain no file."""
+"""The value of `Snapshot.history` for all backups that contain no files."""
 IN_TRIAL = "this cluster was restored as a trial, and makes no backups"
 
 
 class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A backup of a volume. id: restic's snapshot ID. time_ms: since 1970. node: where the data was. size_mib: None if
-    it is not known. is_replaced: a restore has replaced this data, so only a user can want it back. history: equal for
-    backups of the same directory, and another one once the volume was created again or has moved. lacks: the paths
-    below the volume whose files were in anonymous volumes. With any, the backup is incomplete."""
+    """A backup of a volume.
+
+    id: restic's snapshot ID. time_ms: since 1970. node: where the data was. size_mib: None if it is not known.
+    is_replaced: a restore has replaced this data, so it is only restored again if a user asks for it. history: equal
+    for backups of the same directory; it changes when the volume is created again or moves. lacks: the paths below the
+    volume whose files were in anonymous volumes. If there are any, the backup is incomplete.
+    """
 
     id: str
     time_ms: int
@@ -30,12 +33,12 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     release: int = 0
     """The release before which it was made."""
     is_unsaved: bool = False
-    """A Redis could not be made to save first, so its latest keys may be missing."""
+    """Whether a Redis server could not be made to save before the backup, so that its latest keys may be missing."""
 
 
 class AnonymousPath(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """Where a service that uses a volume with backups also has anonymous volumes. is_below: its image declares them
-    within that volume, so that users expect their files in the backup."""
+    """A path at which a service has an anonymous volume, if the service also uses a volume with backups. `is_below`
+    means that the image declares the path within the backed-up volume, so users expect its files in the backup."""
 
     service: str
     path: str

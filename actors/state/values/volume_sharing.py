@@ -6,7 +6,7 @@ import msgspec
 
 
 class DeclaredVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """The log entries between which the user's definition of a service has written to a volume."""
+    """The range of log entries during which a service's definition has declared that it writes to a volume."""
 
     name: str
     since_index: int = 0

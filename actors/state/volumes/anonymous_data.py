@@ -1,7 +1,8 @@
-"""The anonymous volumes of services whose other volumes have backups. No backup contains them.
+"""Handles the anonymous volumes of services whose other volumes have backups. No backup contains anonymous volumes.
 
-An image can declare one below the volume that the user has mounted, and keep all its data there. Others stay empty, and
-must not tie their service to a lost host. Each backup therefore looks into them.
+An image can declare an anonymous volume below the volume that the user has mounted, and keep all its data there. Other
+anonymous volumes stay empty, and must not tie their service to a lost host. Each backup therefore checks whether they
+contain files.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ def bring_empty_volumes(tables: ClusterTables, volume: str, engine: str) -> None
 
 
 def _was_empty(tables: ClusterTables, service: Service, volumes: tuple[str, ...]) -> bool:
-    """Check what the latest backup of any of these volumes has found in the anonymous volumes of a service."""
+    """Check whether the latest backup of any of these volumes has found the service's anonymous volumes empty."""
     records = [tables.backups[name] for name in volumes if name in tables.backups and is_among(name, service.volumes)]
     latest = max(records, key=lambda record: record.newest.time_ms if record.newest else 0)
     are_paths_known = bool(service.volume_paths) or not service.has_volumes

@@ -18,7 +18,7 @@ from .restores import check_rests, end_restore
 
 
 def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) -> Outcome:
-    """An engine should back up a volume, or do something with its backups."""
+    """Order an engine to back up a volume, or to run another job on its backups."""
     nodes, name = tables.nodes, command.volume
     known = {backup.volume: backup.settings for backup in backed_up(tables.services)}
     if name not in known:
@@ -48,8 +48,8 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
 
 
 def _with_access(record: BackupRecord, access: str) -> BackupRecord:
-    """Record the credentials in use. If they have changed, earlier failures say nothing, and neither does an answer
-    that there are no backups."""
+    """Record the credentials in use. If they have changed, discard earlier failures, and any finding that the
+    repository has no backups."""
     if record.access not in ("", access):
         snapshots = record.snapshots if record.may_have_backups else None
         record = msgspec.structs.replace(record, snapshots=snapshots, problem="")
@@ -125,7 +125,8 @@ def _describe_result(job: BackupJob, command: EndBackupJob) -> ReleaseBackup:
 
 
 def cancel_job(tables: ClusterTables, change: Change, command: CancelBackupJob) -> Outcome:
-    """The engine should end a backup, check or restore. It finishes a restore that has begun to replace files."""
+    """Order the engine to cancel a backup, check or restore. It still finishes a restore that has begun to replace
+    files."""
     record = tables.backups.get(command.volume)
     if record is None or record.job is None or record.job.kind == "list":
         raise Refused("no-job", f"{command.volume} is neither being backed up nor restored")

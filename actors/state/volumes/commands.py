@@ -20,7 +20,8 @@ from .undone_jobs import mark_undone_jobs
 
 
 def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Outcome:
-    """Continue with the data that an engine has. Whoever proposes this has told the user what that is."""
+    """Continue with the data that an engine has. The proposer of the command has already told the user which data that
+    is."""
     nodes, volumes, name = tables.nodes, tables.volumes, command.name
     engine, known = nodes.engine_of(nodes.known(command.node).number), volumes.places.get(name)
     volumes.moving.check_rests(name)
@@ -96,7 +97,8 @@ def forget_volume(tables: ClusterTables, change: Change, command: ForgetVolume) 
 
 
 def _check_pool_source(tables: ClusterTables, name: str, engine: str) -> None:
-    """Whoever gives up the volume of a lost host does not mean to delete the copies of its pool."""
+    """Refuse to forget the volume of a lost host if that would also delete the copies in its pool, which the user does
+    not intend."""
     nodes, pool = tables.nodes, tables.volumes.pool_with(name)
     if pool is not None and engine == pool.source and not nodes.is_reachable(engine):
         for node in nodes.with_engine(*[target.engine for target in pool.targets if target.has_copy]):
@@ -105,7 +107,7 @@ def _check_pool_source(tables: ClusterTables, name: str, engine: str) -> None:
 
 
 def other_copy_refusal(volume: str, node: str) -> Refused:
-    """The data of this node would be replaced."""
+    """Build the refusal for an operation that would replace this node's copy of a volume."""
     how = "delete its files there, and forget it" if is_directory(volume) else "delete it"
     remove = f"{how} with `raftyard volume remove {volume} --node {node}`"
     return Refused("other-copy", f"{node} has another copy of {volume}; {remove}")

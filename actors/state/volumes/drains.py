@@ -15,8 +15,9 @@ if TYPE_CHECKING:
 
 
 def drained(tables: ClusterTables) -> Iterator[tuple[str, str] | None]:
-    """(volume, the node with the most free slots to which it can move), or None for one that cannot leave now. In
-    between, the caller may do something else, because this takes long if there are many volumes."""
+    """Yield (volume, node) for each volume that has to leave, where the node is the possible target with the most free
+    slots. Yield None for a volume that cannot leave now. This takes long if there are many volumes, so the caller may
+    do other work between items."""
     nodes, volumes = tables.nodes, tables.volumes
     engines = _leaving(tables)
     if not engines:

@@ -1,10 +1,10 @@
-"""A volume that has backups and no data waits for a restore, or for a user's decision to start empty.
+"""Makes a volume that has backups but no data wait for a restore, or for a user's decision to start empty.
 
-Otherwise, its service would begin with nothing and look healthy, and that would become its newest backup. Whether there
-are backups is only known once the repository has answered.
+Otherwise, its service would start empty and look healthy, and the empty volume would become the newest backup. Whether
+there are backups is only known once the repository has answered.
 
-Files are no proof of data in a volume that is new to this cluster: a clone of the project may have brought a
-`.gitkeep`. So that waits, too, unless its service already runs.
+If a volume is new to this cluster, files in it do not prove that it has data: a clone of the project may have brought a
+`.gitkeep`. Such a volume therefore waits, too, unless its service already runs.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from .backed_up import BackedUp, backed_up
 
 
 def review(tables: ClusterTables, change: Change) -> None:
-    """Follow what a command has changed about volumes, their settings and their backups."""
+    """Update which volumes wait for data, after a command has changed volumes, their settings or their backups."""
     volumes = tables.volumes
     names = [backed.volume for backed in _protected(tables)] if tables.nodes.has_real else []
     if not names and not volumes.without_data:
@@ -139,7 +139,8 @@ def _place_of(volumes: VolumeTable, name: str) -> str | None:
 
 
 def _lose(tables: ClusterTables, change: Change, record: BackupRecord) -> None:
-    """The list of backups may be as old as a restored backup of the cluster, so it is read again."""
+    """Mark a volume's data as missing, and have its backups listed again, because the list may be as old as a restored
+    backup of the cluster."""
     if not record.is_missing:
         _keep(tables, change, replace(record, is_missing=True, must_list=True, job=None, problem=""))
         change.emit("volume-missing", volume=record.volume)

@@ -82,7 +82,8 @@ def _replicas_with(service: Service, volumes: tuple[str, ...]) -> int:
 
 
 def _why_no_room(tables: ClusterTables, room: Room, service: Service, count: int, node: NodeRecord) -> str:
-    """Takes the room of these replicas, or says what is missing."""
+    """Subtract the resources of these replicas from `room` and return an empty string, or explain why they do not
+    fit."""
     nodes, volumes, spec = tables.nodes, tables.volumes, service.located
     if isinstance(spec.placement, Located):
         spec = msgspec.structs.replace(spec, placement=msgspec.structs.replace(spec.placement, volumes=()))

@@ -139,7 +139,8 @@ def _go_on(tables: ClusterTables, change: Change, move: VolumeMove) -> None:
 
 
 def _finish(tables: ClusterTables, change: Change, move: VolumeMove) -> Outcome:
-    """The data is on the target now. What the source still has is deleted once a replica runs with the new copy."""
+    """Complete a move whose data is now on the target. The copy on the source is deleted once a replica runs with the
+    new copy."""
     volumes = tables.volumes
     del volumes.moving.moves[move.id]
     for volume in move.volumes:
@@ -176,7 +177,7 @@ def end_move(tables: ClusterTables, change: Change, command: EndVolumeMove) -> O
 
 
 def _is_drained(tables: ClusterTables, engine: str) -> bool:
-    """Whether the volumes of an engine leave by themselves."""
+    """Check whether the engine is being drained with its volumes, so that they move automatically."""
     nodes = tables.nodes
     return any(node.moves_volumes and nodes.engine_of(node.number) == engine for node in nodes.present())
 
@@ -197,14 +198,14 @@ def _discard(tables: ClusterTables, change: Change, move: VolumeMove) -> None:
 
 
 def _leave(tables: ClusterTables, change: Change, engine: str, volume: str, *, is_kept: bool, move: int = 0) -> None:
-    """Record a leftover. What a pool leaves behind is one of its copies instead."""
+    """Record a leftover, unless the volume is in a pool, where the data counts as one of the pool's copies."""
     if tables.nodes.with_engine(engine) and tables.volumes.pool_with(volume) is None:
         leftover = Leftover(id=change.index, engine=engine, volume=volume, is_kept=is_kept, move=move)
         tables.volumes.moving.leftovers[engine, volume] = leftover
 
 
 def _forget_failed(tables: ClusterTables, volumes: tuple[str, ...]) -> None:
-    """Earlier moves of these volumes have failed, and are tried again."""
+    """Forget the failed moves of these volumes, because they are being tried again."""
     for volume in volumes:
         move = tables.volumes.moving.move_of(volume)
         if move is not None:
@@ -245,8 +246,11 @@ def take_report(tables: ClusterTables, change: Change, reported: Tasks) -> None:
 
 
 def _replaced(tables: ClusterTables, volumes: tuple[str, ...], engine: str) -> Iterator[Leftover]:
-    """The old copies of these volumes, which a replica uses on this engine. While a volume is being restored, this is
-    one that has not ended yet, and the new copy is still being made. Directories belong to the user, and stay."""
+    """Yield the old copies of the volumes that a replica now uses on this engine.
+
+    Volumes that are being restored are skipped: their replica is an old one that has not ended yet, and the new copy is
+    still being made. Directories are skipped, too, because they belong to the user.
+    """
     moving = tables.volumes.moving
     volumes = tuple([volume for volume in volumes if volume not in moving.restoring and not is_directory(volume)])
     for leftover in tuple(moving.leftovers.values()):

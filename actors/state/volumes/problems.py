@@ -19,14 +19,17 @@ if TYPE_CHECKING:
 
 
 class DataProblem(msgspec.Struct, frozen=True, kw_only=True):
-    """away: replicas wait for this volume. undecided: they wait, because several nodes have data of it, and none has
-    been chosen. stays: replicas cannot leave a draining node. divided: replicas on several nodes use different data.
-    copies: other nodes have older or newer data. missing: replicas wait, because the volume has
-    backups and no data. unread: the same, because its repository does not answer, for this `reason`.
-    new, new-unread: like these two, but the volume has files that the cluster has never used.
+    """A problem with one volume of a service.
 
-    where: `on node_1, which is down`. nodes: the nodes that have the data that is away. None if they have left the
-    cluster.
+    The kinds are as follows. away: replicas wait for this volume. undecided: replicas wait, because several nodes have
+    data for the volume and none has been chosen. stays: replicas cannot leave a draining node. divided: replicas on
+    several nodes use different data. copies: other nodes have older or newer data. missing: replicas wait, because the
+    volume has backups but no data. unread: replicas wait, because the volume has no data and its repository does not
+    answer, for this `reason`. new, new-unread: like missing and unread, but the volume has files that the cluster has
+    never used.
+
+    where: a phrase such as `on node_1, which is down`. nodes: the nodes that have the data that is away; empty if they
+    have left the cluster.
     """
 
     kind: Literal["away", "undecided", "stays", "divided", "copies", "missing", "unread", "new", "new-unread"]
@@ -100,7 +103,7 @@ def _missing(tables: ClusterTables, name: str) -> DataProblem | None:
 
 
 def with_login_hint(problem: str, key: SshKey | None) -> str:
-    """What to do if an SFTP server has refused the login."""
+    """Append advice to a problem if an SFTP server has refused the login."""
     if key is None or not is_login_refused(problem):
         return problem
     return f"{problem.rstrip('.')}. Add the line `{key.authorized_line}` to ~/.ssh/authorized_keys on that server."
@@ -125,8 +128,8 @@ def _away(service: Service, tables: ClusterTables, slots: list[int], *, moves: b
 
 
 class Away(Cause, frozen=True):
-    """A volume that replicas cannot reach, and `on node_1, which is down`. `volume` is empty if several are on
-    different hosts."""
+    """A volume that replicas cannot reach, with a phrase that says where it is, such as `on node_1, which is down`.
+    `volume` is empty if several volumes are on different hosts."""
 
     volume: str
     where: str

@@ -88,7 +88,7 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
 
 
 def check_rests(record: BackupRecord) -> None:
-    """Raises Refused if the data or a backup is being written. Lists and checks can be given up."""
+    """Raise Refused if a backup or restore is under way. Jobs that list or check backups can be abandoned instead."""
     if record.job is not None and record.job.kind in ("backup", "restore"):
         what = f"a {record.job.kind} of {record.volume} is under way"
         cancel = f"`raftyard volume {record.job.kind} {record.volume} --cancel`"

@@ -16,7 +16,8 @@ from ..tables.services import Service, ServiceTable
 from ..values.changes import Change
 
 MARGIN_MS = 5_000
-"""The age of data is not known exactly, and a database may write a moment after it has answered."""
+"""The safety margin for the age of data, which is not known exactly. A database may also write a moment after it has
+answered."""
 
 
 def repeat_jobs(tables: ClusterTables, change: Change, volumes: Collection[str], age_ms: float) -> tuple[str, ...]:
@@ -36,7 +37,8 @@ def repeat_jobs(tables: ClusterTables, change: Change, volumes: Collection[str],
 
 
 def mark_undone_jobs(tables: ClusterTables, volumes: Collection[str], age_ms: float) -> None:
-    """Leave these jobs to the next deployment, because a user may have chosen the data to undo their work."""
+    """Mark the jobs whose work is missing in data of this age, to run again with the next deployment. They do not run
+    now, because a user may have chosen the data in order to undo their work."""
     for job in _list_undone(tables, volumes, age_ms):
         if job.completed:
             job.rerun = "due"

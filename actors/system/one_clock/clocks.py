@@ -26,7 +26,8 @@ def read_wall_ns(waits: Waits) -> int:
 
 
 class Simulated:
-    """Replaces a function for the program. Not a function itself, which would become a method in a class."""
+    """A replacement for a function that the program calls. It is a callable object, because a function would become a
+    method when stored in a class."""
 
     def __init__(self, real: Callable[..., Any]) -> None:
         update_wrapper(self, real)
@@ -84,7 +85,8 @@ class _ClockById(_Clock):
 
 
 class _ProcessorClock(Simulated):
-    """Work takes no virtual time, so there is nothing that these clocks could follow."""
+    """The clocks for CPU time, which stay real and cause a warning. Work takes no virtual time, so there is nothing
+    that they could follow."""
 
     def _simulate(self, waits: Waits, *arguments: Any, **options: Any) -> Any:
         warn_of_real(waits, self._describe(), sys._getframe())
@@ -128,7 +130,7 @@ class _Random(Simulated):
 
 
 class _RandomUuid(Simulated):
-    """Schedulers order simultaneous jobs by their IDs, so a replay needs the same ones."""
+    """A seeded `uuid4`. Schedulers order simultaneous jobs by their IDs, so a replay needs the same IDs."""
 
     def _describe(self) -> str:
         return "uuid4"

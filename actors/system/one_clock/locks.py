@@ -12,7 +12,8 @@ from .callers import module_of
 
 
 class _Lock:
-    """Made of a semaphore, whose waits are simulated. It also works in real threads, and after the system's end."""
+    """A lock built on a semaphore, whose waits are simulated. It also works in real threads, and after the system has
+    closed."""
 
     def __init__(self) -> None:
         self._free = threading.BoundedSemaphore()

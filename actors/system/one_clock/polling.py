@@ -1,8 +1,9 @@
 """Lets time pass while a program polls. Work takes no virtual time, so a loop without a sleep would stop the clock.
 
-Polling cannot be distinguished from a long batch of work, so a loop has three phases. Its first rounds are free. Then,
-until they add up to a virtual second, its rounds take about as long as real ones, which is right for both. A loop that
-is still running then counts as polling: its pauses grow, so that a virtual hour takes seconds.
+Polling cannot be distinguished from a long batch of work, so a loop goes through three phases. Its first rounds take no
+virtual time. The next rounds take about as long as real ones, which suits both polling and batch work, until they add
+up to a virtual second. A loop that is still running then counts as polling: its pauses grow, so that a virtual hour
+takes only seconds.
 """
 
 from __future__ import annotations
@@ -20,16 +21,18 @@ if TYPE_CHECKING:
 
 FREE_ROUNDS, FREE_ROUNDS_ON_ONE_CLOCK = 50_000, 5_000
 CHECK_NS, CALL_NS = 5_000, 20_000
-"""What a round takes in the second phase: a look at a clock or a queue, and a message or the wait for its answer."""
+"""The virtual duration of a round in the second phase: CHECK_NS for checking a clock or a queue, and CALL_NS for
+sending a message or waiting for its answer."""
 SECOND_PHASE_NS = 1_000_000_000
 MIN_PAUSE_NS, MAX_PAUSE_NS = 10_000, 100_000_000
 MAX_ACTORS_IN_LOOP = 1_000
 Visits = dict[str, int]
-"""How often the chain of messages that has led to a message has reached each actor, without any time passing."""
+"""For the chain of messages that caused a message: how often it has reached each actor without any time passing."""
 
 
 class _Loop(local):
-    """What the current handler, or thread, has done since time has last passed for another reason than its pauses."""
+    """The rounds of the current handler or thread, counted since time last advanced for any reason other than its own
+    pauses."""
 
     at_ns = -1
     began_ns = 0
@@ -90,7 +93,8 @@ class Polling:
         self._held.append(partial(deliver, visits))
 
     def hurry(self) -> None:
-        """Begin with short pauses again. The test is about to wait, perhaps for a loop to notice what it has done."""
+        """Reset the pauses to their shortest length, because the test is about to wait, perhaps for a loop to notice
+        what the test has done."""
         self._hurried_ns = self._system.clock_ns
         self._deliver_held(self._held)
 
@@ -103,7 +107,8 @@ class Polling:
     # -- loops within a function
 
     def count_round(self, round_ns: int, pause: Callable[[int], None]) -> None:
-        """The caller reads a clock, or is about to wait. If it keeps doing so at one instant, let it pause."""
+        """Count a round in which the caller reads a clock or is about to wait. If it keeps doing so at the same
+        instant, make it pause."""
         loop = self._current_loop()
         loop.rounds += 1
         if loop.rounds <= self._free_rounds:

@@ -20,7 +20,8 @@ _ONLY_ON_ONE_CLOCK = (*PROCESSOR_CLOCKS, *RANDOM, UUID4, *LOCKS, *BUSY_WAITS, *P
 _IMPORTABLE = (*CLOCKS, *PROCESSOR_CLOCKS, *RANDOM, UUID4, *LOCKS, SLEEP_BY_NAME)
 _BY_ID = {id(value): entry for entry in _IMPORTABLE for value in (entry.real, entry.simulated)}
 _searched: dict[str, tuple[ModuleType, int, list[Replacement]]] = {}
-"""By name: a module, its number of globals at the time, and what it had imported. A test suite opens many systems."""
+"""A cache by module name: the module, its number of globals when it was searched, and the replacements for its imports.
+It saves time because a test suite opens many systems."""
 
 
 def replace_standard_library(waits: Waits) -> None:

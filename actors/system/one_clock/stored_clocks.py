@@ -25,7 +25,7 @@ from .places import replace_in_class, replace_item, replace_with
 
 
 class _Frozen:
-    """What a search has found among the objects that `gc.freeze` hides from it."""
+    """Caches what a search has found among the objects that `gc.freeze` hides from later searches."""
 
     count = 1_000  # Some versions of Python freeze a few hundred objects of their own.
     findings: ClassVar[list[Any]] = []
@@ -49,7 +49,7 @@ class StoredClocks:
 
     def __init__(self, earlier: list[Any]) -> None:
         self._substitutes: dict[int, object] = {}
-        """By the ID of what they replace."""
+        """The substitutes, by the ID of the object that each replaces."""
         self._names: dict[int, str] = {}
         """The names of the real clocks, by their IDs."""
         self._unchangeable: list[object] = []
@@ -148,7 +148,7 @@ class StoredClocks:
     # -- what stays real
 
     def warn_of_remaining(self, notices: Notices) -> None:
-        """Name the clocks that cannot be replaced. Call this once the others have been."""
+        """Warn about the clocks that cannot be replaced. Call this after the other clocks have been replaced."""
         for holder in self._unchangeable:
             for name in self._name_clocks(gc.get_referents(holder)):
                 _warn_of_stored(notices, name, _name_owner(holder))

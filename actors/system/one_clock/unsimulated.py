@@ -19,7 +19,7 @@ _PACKAGES = ("asyncio", "concurrent", "multiprocessing", "subprocess")
 
 
 def warn_of_package(package: str, frame: FrameType) -> None:
-    """Warn if it is the program that uses this package in a stack."""
+    """Warn if the stack shows that the program under test is using this package."""
     while frame.f_back is not None and module_of(frame).partition(".")[0] in _PACKAGES:
         frame = frame.f_back
     waits = find_program(frame)

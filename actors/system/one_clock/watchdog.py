@@ -1,5 +1,5 @@
-"""Runs a system whose test is blocked in real time, perhaps for something that only the system can provide: a lock
-that an actor holds, or the answer of a server in a simulated thread."""
+"""Keeps a system running while its test is blocked in real time. The test may be waiting for something that only the
+system can provide: a lock that an actor holds, or the answer of a server in a simulated thread."""
 
 from __future__ import annotations
 
