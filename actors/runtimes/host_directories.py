@@ -1,7 +1,7 @@
 """What containers and processes have in common when they copy directories of their host.
 
-These belong to the user. A copy only goes into one that is missing or empty, and all that is ever deleted is what an
-incomplete copy has written (`programs/mirror/journal.py`).
+The directories belong to the user. Data is only copied into a directory that is missing or empty, and nothing is ever
+deleted except what an incomplete copy has written (`programs/mirror/journal.py`).
 """
 
 from __future__ import annotations

@@ -75,7 +75,7 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     is_job: bool = False
     allowed_writers: tuple[AllowedWriters, ...] = ()
     expected_volumes: tuple[str, ...] = ()
-    """For both, see `Template`."""
+    """For `allowed_writers` and `expected_volumes`, see `Template`."""
     like_compose: LikeCompose | None = None
     listening: Listening = ""
     attempt: int = 0
@@ -87,7 +87,7 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     may_finish_start: bool = False
     is_last_attempt: bool = False
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
-    """For these, see `Template`."""
+    """For the fields from `like_compose` to here, see `Template`."""
     is_spare: bool = False
     """See `Template`."""
     has_data: bool = False
@@ -97,7 +97,7 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_kept(self) -> bool:
-        """Whether its container is started again after an end."""
+        """Whether its container is restarted, rather than replaced, after it exits."""
         return self.like_compose is not None and self.like_compose.is_kept
 
     @property
@@ -157,9 +157,10 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     outdated_networks: tuple[str, ...] = ()
     """Networks that exist with other options than the spec has."""
     networks: tuple[tuple[str, str], ...] = ()
-    """The networks of its stack that it has joined, and why it only reaches replicas on its own host there, if so."""
+    """The stack's networks that it has joined, each with the reason why it only reaches replicas on its own host there.
+    The reason is empty if it reaches all."""
     no_addresses: str = ""
-    """Why the names of services lead it to the addresses of replicas, although they should not."""
+    """Why service names resolve to the addresses of replicas for this replica, although they should not."""
     is_cut_off: bool = False
     """Whether it may be unable to reach what it needs: its host has lost the path to a service in one of its networks,
     or its connector, its resolver or its firewall rules."""
@@ -175,7 +176,7 @@ class ObservedReplica(msgspec.Struct, frozen=True, kw_only=True):
     shows_health: bool = False
     """Whether `Runtime.show_health` decides that verdict."""
     traefik_ports: tuple[int, ...] = ()
-    """If so, the ports to which Traefik sends requests."""
+    """With `shows_health`, the ports to which Traefik sends requests."""
     has_lost_network: bool = False
     """Whether the container whose network it shares has ended since it was started."""
     number: int = 0
@@ -197,19 +198,19 @@ class ComposeRival(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Routing(msgspec.Struct, frozen=True, kw_only=True):
-    """Which replicas the names of services should lead to. Calls overtake each other, so a runtime follows the routing
-    with the latest `decided_ns`."""
+    """Which replicas the names of services should resolve to. Calls can arrive out of order, so a runtime uses the
+    routing with the latest `decided_ns`."""
 
     decided_ns: int = 0
     health: Mapping[str, bool | None] = {}
-    """The replicas by ID that no name should lead to because they are unhealthy or about to end (False), or only if
-    there is no other, because no check has passed yet (None)."""
+    """The replicas to avoid, by ID. False: never route to it, because it is unhealthy or about to end. None: only route
+    to it if there is no other replica, because no check has passed yet."""
     ranks: Mapping[str, str] = {}
     """The members of services with standbys by ID. A member that does not serve has "", and a later primary has a text
     that sorts higher. A member that is missing keeps its previous rank, if it had one."""
     service_ranks: Mapping[str, Mapping[str, str]] = {}
-    """By cluster and service: the rank of its other replicas here, below which no replica on any host gets traffic
-    (`state/volumes/ranks.py`). A cluster that is missing keeps its previous ranks."""
+    """The rank of this host's replicas that are not members, by cluster and service. On any host, replicas with a lower
+    rank get no traffic (`state/volumes/ranks.py`). A cluster that is missing keeps its previous ranks."""
 
 
 class Observation(msgspec.Struct, frozen=True, kw_only=True):
@@ -274,7 +275,7 @@ class ImageHere(msgspec.Struct, frozen=True, kw_only=True):
     size: int
     layers: tuple[str, ...] = ()
     may_be_local: bool = False
-    """Whether it was asked for by a digest that no registry is known to have."""
+    """Whether it was requested by a digest that no registry is known to have."""
     mark: int = 0
     """What a deployment that has built this image on this machine sets as `force_update`."""
     tagged_ms: int = 0
@@ -369,7 +370,8 @@ class ReplicaUsage(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MemoryUse(msgspec.Struct, frozen=True, kw_only=True):
-    """What further replicas could use, if that is known, and what existing ones do, by ID. Cache counts as free."""
+    """The memory available to further replicas, if known, and the memory that existing replicas use, by ID. Cache
+    counts as free."""
 
     free_mib: int | None = None
     used_mib: dict[str, int] = {}
@@ -455,14 +457,14 @@ class VolumeWriter(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DirectoryState(msgspec.Struct, frozen=True, kw_only=True):
-    """A directory of the host. identity: differs if another one has taken its place."""
+    """A directory of the host. `identity` changes if the directory is replaced."""
 
     identity: str
     is_empty: bool = False
 
 
 class Pauses(msgspec.Struct):
-    """How often backups have begun and ceased to pause the replicas of a volume."""
+    """How many times backups have paused the replicas of a volume, and how many of these pauses have ended."""
 
     begun: int = 0
     ended: int = 0
@@ -567,15 +569,16 @@ class Runtime(Protocol):
         ...
 
     def list_replicas(self) -> tuple[ObservedReplica, ...]:
-        """List all replicas of this home. The same object as last time, unless it is empty, means that no volume has
-        been created or removed either."""
+        """List all replicas of this installation. If the result is the same non-empty object as last time, no volume
+        has been created or removed either."""
         ...
 
     def events(self) -> Iterator[bool | None]:
         """Yield whenever something may have changed, until the engine ends. This is only a hint; `observe` returns the
         actual state.
 
-        It yields at least once per second, so that the caller can stop: False if it is sure that nothing has changed.
+        It yields at least once per second, so that the caller can stop. It yields False if it is sure that nothing has
+        changed.
         """
         ...
 
@@ -588,7 +591,8 @@ class Runtime(Protocol):
         ...
 
     def find_neighbours(self, stack: str, networks: tuple[str, ...]) -> dict[str, list[str]]:
-        """List who else has joined these networks of a stack, where ours would replace them."""
+        """List the other projects and containers in these networks of a stack, for each network that Raftyard's own
+        would replace."""
         ...
 
     def refusals(
@@ -608,8 +612,8 @@ class Runtime(Protocol):
         ...
 
     def resume(self, id: str, wanted: DesiredReplica) -> None:
-        """Give the container of an earlier task to this one, and start it unless it runs. If it no longer fits its
-        host, remove it and raise EngineConflict."""
+        """Reassign an earlier task's container to the `wanted` task, and start it unless it is running. If it no longer
+        fits its host, remove it and raise EngineConflict."""
         ...
 
     def rename(self, id: str, name: str) -> None:
@@ -671,8 +675,8 @@ class Runtime(Protocol):
         ...
 
     def find_listening(self, ids: tuple[str, ...]) -> Mapping[str, bool]:
-        """Find out whether these replicas listen on any port that others can reach. Omit those for which it cannot be
-        told."""
+        """Find out whether these replicas listen on any port that others can reach. Omit replicas for which that cannot
+        be determined."""
         ...
 
     def probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> Mapping[str, bool]:
@@ -723,7 +727,7 @@ class Runtime(Protocol):
         ...
 
     def prune(self, images: frozenset[str]) -> None:
-        """Remove unused networks, and the images that this home has pulled, except for these."""
+        """Remove unused networks, and the images that this installation has pulled, except for `images`."""
         ...
 
 
@@ -736,9 +740,9 @@ class RuntimeImages(Protocol):
         ...
 
     def pin(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = "") -> str:
-        """Pull the image according to the spec's pull policy, and return the name with which all replicas get the
-        same image. For a service whose image is already `pinned`, `name` is the one in its spec. During a download,
-        `progress` is called at least once per second, and ends it by raising EngineConflict."""
+        """Pull the image according to the spec's pull policy, and return the name with which all replicas get the same
+        image. For a service whose image is already `pinned`, `name` is the image name in its spec. During a download,
+        `progress` is called at least once per second, and can cancel the download by raising EngineConflict."""
         ...
 
     def newest(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], pinned: str) -> str:
@@ -849,7 +853,7 @@ class RuntimeVolumes(Protocol):
         ...
 
     def unused(self) -> tuple[SlotData, ...]:
-        """List the anonymous volumes of this home that no replica has at the moment."""
+        """List this installation's anonymous volumes that no replica currently uses."""
         ...
 
     def remove_unused(self, names: tuple[str, ...]) -> None:

@@ -12,7 +12,7 @@ from .interface import EndedRun, ObservedReplica, OutputLine, ReplicaKey
 LINES = 1_000
 """How many lines are kept of each replica."""
 KEPT_S = 2 * 86_400.0
-"""Long enough to read in the morning, or on the next day, what happened in the night."""
+"""How long output is kept: long enough to read about a night's crash the next morning, or a day later."""
 PER_SLOT = 5
 """How many replicas are remembered for each slot. If a replica crashes repeatedly, only the last runs matter."""
 _MOST_BYTES = 64 * 1024
@@ -40,13 +40,14 @@ class LastOutput:
             del self._kept[key]
 
     def asked_for(self, question: ReadOutput, now_ns: int) -> list[EndedRun]:
-        """List the runs that a question is about."""
+        """List the runs that match a log query."""
         oldest_ns = now_ns - ns_from_s(KEPT_S)
         return [run for at_ns, run in self._kept.values() if at_ns >= oldest_ns and is_asked_for(run.replica, question)]
 
 
 def is_asked_for(replica: ObservedReplica, question: ReadOutput) -> bool:
-    """Check whether a question is about this replica. Users know it by its slot, or by the number in its name."""
+    """Check whether a log query matches this replica. Users refer to a replica by its slot, or by the number in its
+    name."""
     return (
         replica.key.cluster == question.cluster
         and question.service in (None, replica.service)

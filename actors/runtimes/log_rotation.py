@@ -1,7 +1,7 @@
 """Decides whether rotation may have deleted the beginning of a log.
 
-Docker does not say so, and only root can see its files. But a log that has lost a file still fills all others except
-the newest, and a reading can add up the size of its lines.
+Docker does not say so, and only root can see its files. But once a log has lost a file, all of its files except the
+newest are full, which can be detected by adding up the sizes of its lines.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ _ESCAPED_BY_DOCKER = (b"<", b">", b"&")
 
 class Rotation(msgspec.Struct, frozen=True, kw_only=True):
     """A log may have lost lines if it takes at least `min_bytes`, and its first line is later than `begun_ns`.
-    `line_bytes`: what is stored with each line besides its text. `is_certain`: the runtime has seen lines go."""
+    `line_bytes`: what is stored with each line besides its text. `is_certain`: the runtime knows that lines were
+    deleted."""
 
     min_bytes: int = 0
     line_bytes: int = 0

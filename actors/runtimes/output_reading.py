@@ -35,7 +35,7 @@ PAGES_AT_ONCE = 25
 limit."""
 
 _Entry = dict[str, Any]
-"""A line as in `OutputPage`. One that only has a time says that no earlier line of its replica follows."""
+"""A line as in `OutputPage`. An entry with only a time is a marker: no earlier line of its replica follows."""
 _BLOCK_DONE: _Entry = {"time_ns": 0}
 
 
@@ -74,7 +74,7 @@ class OutputReadings:
 
 
 def _select_ended(asked: ReadOutput, sources: OutputSources, stored: list[EndedRun]) -> list[EndedRun]:
-    """Select the ended runs that a question is about, oldest first."""
+    """Select the ended runs that match a log query, oldest first."""
     runs = {run.task: run for run in sources.remembered}
     slots = {run.replica.slot for run in sources.remembered} | {replica.slot for replica in sources.present}
     for run in stored:
@@ -242,7 +242,7 @@ class _Reading:
         return self._cut(matches)
 
     def _select_tail(self, read: Callable[[int | None], Iterator[Block]]) -> Iterator[Block]:
-        """Yield the last matching lines, and an empty block for each that was only scanned."""
+        """Yield the last matching lines. An empty block is yielded for each block that was only scanned."""
         if self._tail >= ALL_LINES:
             yield from map(self._match, read(None))
         elif self._tail <= MAX_SHORT_TAIL:

@@ -30,7 +30,7 @@ OUTPUT = "output.sqlite"
 LINES = 10_000
 """How many lines are stored of each replica."""
 _MAX_RECENT_RUNS = 200
-"""How many runs are considered unless a question is about ended ones."""
+"""How many runs are considered, unless a query asks for ended runs."""
 _DISK_SHARE = 10
 _MIB = 1 << 20
 _NS_PER_DAY = 86_400 * 10**9
@@ -132,7 +132,7 @@ class OutputStore:
         return now_ns - self._limits.days * _NS_PER_DAY
 
     def find(self, asked: ReadOutput, engine: str = "") -> list[EndedRun]:
-        """List the runs of this engine that a question is about, newest first."""
+        """List the runs of this engine that match a log query, newest first."""
         terms: dict[str, object] = {
             "cluster = ?": asked.cluster,
             "engine IN ('', ?)": engine,
@@ -209,7 +209,7 @@ class OutputStore:
         return database
 
     def _set_aside(self) -> None:
-        """Begin with a new file instead of a damaged one, which remains until the next one is damaged."""
+        """Move a damaged database aside, so that a new one is created. Only the most recent damaged file is kept."""
         if self._database is not None:
             self._database.close()
             self._database = None

@@ -1,7 +1,7 @@
-"""What single stacks may use on this host, beyond what its settings allow for all.
+"""What individual stacks may use on this host, beyond what its settings allow for all.
 
-Like the settings, permissions are a file of the host. The server only reads it, and no request changes it, so granting
-one takes an account that can write to the server's data directory.
+Like the settings, permissions are stored in a file on the host. The server only reads it, and no request changes it, so
+granting a permission requires an account that can write to the server's data directory.
 """
 
 from __future__ import annotations
@@ -40,19 +40,19 @@ class Permission(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """One thing that a stack may use."""
 
     cluster: str
-    """The cluster, as the keys of replicas name it."""
+    """The cluster, in the form used by `ReplicaKey`."""
     stack: str
     kind: Literal["mount", "privilege"]
     name: str
     """The source of a mount, or a privilege such as `cap_add=SYS_ADMIN`."""
     path: str = ""
-    """Where the source led when the permission was granted."""
+    """The path that the source resolved to when the permission was granted."""
     read_only: bool = False
     written: str = ""
     """The relative path by which the Compose file names the source."""
 
     def granted_path(self, source: str) -> str:
-        """Return where a mount's source has to lead. Empty if this permission is for something else."""
+        """Return the path that a mount's source must resolve to. Empty if this permission is for something else."""
         if self.kind != "mount":
             return ""
         if source == self.name:
@@ -63,8 +63,8 @@ class Permission(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
         return self.path.partition("{{")[0] + source[start:]
 
     def allows_mount(self, source: str, actual: str, *, read_only: bool) -> bool:
-        """Check a mount whose source leads to `actual`. A link that is only read may move on to the next version of its
-        target, as certbot's links do."""
+        """Check whether this permission allows a mount whose source resolves to `actual`. A read-only symbolic link may
+        switch to a newer version of its target, as certbot's links do."""
         granted = self.granted_path(source)
         if not granted or (self.read_only and not read_only):
             return False

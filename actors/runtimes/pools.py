@@ -18,7 +18,7 @@ class PoolContents(msgspec.Struct, frozen=True, kw_only=True):
     """What a pool contains. Names are sorted."""
 
     epoch: int | None = None
-    """What `activate` has marked the live data with. None if there is no live data."""
+    """The epoch with which `activate` marked the live data. None if there is no live data."""
     volumes: tuple[str, ...] = ()
     """The volumes in the live data."""
     snapshots: tuple[str, ...] = ()
@@ -29,7 +29,7 @@ class PoolContents(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RuntimePools(Protocol):
-    """A pool has the name of its stack, and is used by one thread at a time.
+    """Manages the pools of an engine. A pool has the name of its stack, and is used by one thread at a time.
 
     Methods block, and raise EngineAway, EngineRefused, or EngineConflict while a container has a volume that they would
     change. What they have done survives a power cut, and each can be repeated after one.
@@ -78,12 +78,12 @@ class RuntimePools(Protocol):
         ...
 
     def deactivate(self, pool: str, suffix: str, copied: str) -> None:
-        """Give up the live data. Its volumes stay, with `suffix` added to their names, until a user removes them. They
-        are only deleted if nothing has changed since the snapshot `copied`."""
+        """Give up the live data. Its volumes are kept, with `suffix` added to their names, until a user removes them.
+        But if nothing has changed since the snapshot `copied`, they are deleted."""
         ...
 
     def keep_snapshot(self, pool: str, snapshot: str, suffix: str) -> None:
-        """Keep the volumes of a snapshot in the same way."""
+        """Keep the volumes of a snapshot, with `suffix` added to their names, as `deactivate` does."""
         ...
 
     def is_current(self, pool: str, snapshot: str) -> bool:
@@ -107,5 +107,6 @@ class RuntimePools(Protocol):
         ...
 
     def release(self, pool: str) -> None:
-        """Delete the snapshots of a pool without live data. Unless it has kept volumes, delete it with its note."""
+        """Delete the snapshots of a pool without live data. Also delete the pool and its note, unless it contains kept
+        volumes."""
         ...

@@ -56,8 +56,8 @@ class ProcessId(msgspec.Struct, frozen=True):
             return False
 
     def send(self, number: int) -> None:
-        """Send a signal to exactly this process, or to none. Only a descriptor of the process rules out that its ID
-        is reused between the check and the signal."""
+        """Send a signal to this process, but never to another process with the same ID. Only a pidfd rules out that the
+        ID is reused between the check and the signal."""
         with suppress(ProcessLookupError), _open_process(self.pid) as descriptor:
             if self.started and not self.is_alive():
                 return
@@ -69,8 +69,8 @@ class ProcessId(msgspec.Struct, frozen=True):
 
 @contextmanager
 def _open_process(pid: int) -> Iterator[int | None]:
-    """Provide a descriptor of a process. None if Python was built without them, as conda-forge's is, if the kernel is
-    older than 5.3, or if a sandbox forbids them."""
+    """Yield a pidfd for a process. Yields None if Python was built without pidfd support (as conda-forge's is), if the
+    kernel is older than 5.3, or if a sandbox forbids pidfds."""
     descriptor = None
     if hasattr(os, "pidfd_open") and hasattr(signal, "pidfd_send_signal"):
         with suppress(OSError):
@@ -113,7 +113,7 @@ class Activity(msgspec.Struct, frozen=True):
 
 
 def activity_of(pid: int) -> Activity:
-    """Read what a process does, which does not depend on its answers."""
+    """Read a process's activity from `/proc`, which works even if the process does not answer."""
     threads = [fields for _, fields in _everything(f"{pid}/task")]
     return Activity(
         is_alive=any(fields[0] not in "ZX" for fields in threads),

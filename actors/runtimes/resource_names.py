@@ -123,8 +123,8 @@ def compose_name(wanted: DesiredReplica) -> str:
 
 
 def compose_number(wanted: DesiredReplica) -> int:
-    """Return the number of a container among the containers of its service. Each host has one member of a database,
-    too."""
+    """Return the number of a container among the containers of its service. A database with standbys counts as a single
+    replica, because each host has only one of its members."""
     if wanted.like_compose is None:
         return wanted.slot
     return wanted.like_compose.number_container(wanted.slot)

@@ -1,5 +1,9 @@
-"""The single rule for a daemon that does not answer: it is ended, so that its owner starts another, unless the machine
-is only busy. The kernel tells the difference, because it knows whether the daemon waits for a processor or a disk."""
+"""Decides when to kill a daemon that does not answer, so that its owner starts a new one. The same rule applies to all
+daemons.
+
+A daemon is spared if the machine is merely busy. The kernel can tell the difference, because it knows whether the
+daemon is waiting for a processor or a disk.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +19,10 @@ from typing import TypeVar
 from .process_table import Activity, activity_of
 
 ROUND_S = 0.5
-"""The timeout of a control socket. Rounds are counted instead of time, so a pause of this program blames nobody."""
+"""The timeout of a control socket. Rounds are counted instead of time, so a daemon is not blamed if this program is
+paused."""
 MAX_IDLE_S = 5.0
-"""How long a daemon may sleep, or be stopped, while a question waits."""
+"""How long a daemon may sleep, or be stopped, while a request is pending."""
 MAX_WORKING_S = 20.0
 """How long it may compute without answering."""
 MAX_SILENT_S = 60.0
@@ -32,7 +37,7 @@ class Unresponsive(OSError):
 
 
 class Silence:
-    """The time that a daemon has let a question wait."""
+    """Measures how long a daemon has left a request unanswered."""
 
     def __init__(self) -> None:
         self.total_s = 0.0
@@ -40,7 +45,8 @@ class Silence:
         self._cpu_s: float | None = None
 
     def add_round(self, activity: Activity, round_s: float = ROUND_S) -> None:
-        """Count a round without an answer, given what the daemon does at its end. `Activity()`: that is not known."""
+        """Count a round without an answer. `activity` is what the daemon was doing at the end of the round, or
+        `Activity()` if that is unknown."""
         self.total_s += round_s
         if not activity.is_busy:
             self._idle_s += round_s

@@ -38,7 +38,8 @@ class UpdateWatch:
         self._failure = ""
 
     def renew_if_outdated(self, pid: int, renew: Callable[[], str]) -> None:
-        """Call `renew` if the process is outdated. It returns why the process has to stay, or nothing."""
+        """Call `renew` if the process runs outdated code. `renew` returns why the process could not be replaced, or an
+        empty string."""
         if time.monotonic() < self._due_s:
             return
         if files := find_replaced_code(pid):

@@ -1,4 +1,4 @@
-"""Decides whether two mounts lead to the same data. The same for all engines."""
+"""Decides whether two mounts refer to the same data, in the same way for all engines."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def as_writer(wanted: DesiredReplica) -> VolumeWriter:
 def select_writers(
     mounts: Sequence[DataMount], running: Iterable[VolumeWriter], locate: Callable[[str], str] = str
 ) -> tuple[VolumeWriter, ...]:
-    """Find who writes to the data of these mounts. `locate` gives all names of the same data one spelling."""
+    """Find who writes to the data of these mounts. `locate` maps all names for the same data to one canonical name."""
     located = {mount: replace(mount, source=locate(mount.source)) for mount in mounts}
     writers = []
     for writer in running:
@@ -56,9 +56,9 @@ def still_writes(writer: VolumeWriter) -> str:
 
 
 def _is_same_data(ours: DataMount, theirs: DataMount) -> bool:
-    """Check whether two mounts lead to the same data. Containers for monitoring and backups mount `/` or `/srv`, and
-    must not block everything below it. A directory within another one therefore only counts if both containers see it
-    at the same path, as two databases would."""
+    """Check whether two mounts refer to the same data. Containers for monitoring and backups mount `/` or `/srv`, and
+    must not block everything below it. A directory inside another mounted directory therefore only counts if both
+    containers see it at the same path, as two databases would."""
     if ours.source == theirs.source:
         return True
     if not ours.target:

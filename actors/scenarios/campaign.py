@@ -83,8 +83,8 @@ def run_campaign(
     stop_at: int | None = 1,
     progress: Progress = lambda _: None,
 ) -> Campaign:
-    """Run a scenario with these seeds. Ends early once `stop_at` of them have failed (None: never). These are the
-    lowest ones that fail, regardless of the number of workers.
+    """Run a scenario with these seeds. Ends early once `stop_at` of them have failed (None: never). The failures found
+    are those with the lowest seeds, regardless of the number of workers.
 
     `clock` overrides the scenario's clock. `executor` has a method `submit` as in `concurrent.futures`. Raises the
     exceptions of the workers.
@@ -141,8 +141,8 @@ def play_batch(text: str, file: str, first: int, last: int, clock: str | None = 
 
 
 class _Quiet:
-    """Hide log messages about actors that are crashed on purpose. The important ones are in the event log. Several
-    threads can use it, and the logger is restored after the last one."""
+    """A context manager that hides log messages about actors that are crashed on purpose. The important messages are in
+    the event log. Several threads can use it, and the logger is restored when the last one exits."""
 
     def __init__(self) -> None:
         self._lock = Lock()

@@ -65,7 +65,7 @@ def play_chaos(sim: Simulation, chaos: Chaos) -> None:
 
 
 def _about(random: Random, time: str) -> int:
-    """Between half and one and a half times the mean."""
+    """Draw a random duration in ns, between half and one and a half times `time`."""
     return round(ns_of(time) * random.uniform(0.5, 1.5))
 
 

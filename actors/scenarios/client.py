@@ -28,7 +28,7 @@ class Client(Actor):
         self._ref = 0
 
     def on_receive(self, message: Any) -> Promise | None:
-        """A question, or the answer of a node."""
+        """Forward a question to a node, or pass a node's answer back to the asker."""
         match message:
             case ReadService():
                 self._ref += 1

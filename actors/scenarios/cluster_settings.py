@@ -73,7 +73,8 @@ def _make_node_engines(count: int, faults: EngineFaults, seed: int) -> dict[str,
 
 
 def _make_raft_config(raft: RaftShape, *, has_hosts: bool) -> RaftConfig:
-    """Separate hosts have the timeouts of real servers, unless the scenario sets one of them."""
+    """Build the Raft configuration. Separate hosts use the timeouts of real servers, unless the scenario sets any
+    timeout."""
     config = RaftConfig(
         pre_vote=raft.pre_vote,
         check_quorum=raft.check_quorum,

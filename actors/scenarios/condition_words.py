@@ -31,8 +31,8 @@ class WrongExpression(ValueError):
 
 
 class _Sort(NamedTuple):
-    """What a part of a condition stands for. The `name` is empty if that is unknown, and `literal` if it is one of
-    these `literals`."""
+    """What a part of a condition stands for. `name` is empty if the sort is unknown. For literal values, `name` is
+    `literal`, and `literals` lists the possible values."""
 
     name: str = ""
     is_collection: bool = False

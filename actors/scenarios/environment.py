@@ -21,8 +21,8 @@ SLICE_NS = 100_000_000
 """The steps in which virtual time passes, so that a violated property ends the run soon."""
 POLL_S = 0.02
 EVENTS = sys.maxsize
-"""The log keeps every event, like the Recorder, because a run is limited, and `system.events.lines()` should return
-all of it."""
+"""The size of the event log. Like the Recorder, it keeps every event, because a run is finite and
+`system.events.lines()` should return all of it."""
 MOST_NODES = 1000
 """The maximum number of nodes to inspect from outside."""
 
@@ -125,7 +125,8 @@ class LiveEnvironment:
     """Real time. The cluster is inspected through its front door."""
 
     def __init__(self, seed: int, alarm: Callable[[], bool], system: Live | None = None) -> None:
-        """An existing `system` may run for months, so its events are only counted."""
+        """Use an existing `system`, or start a new one. An existing system may run for months, so its events are only
+        counted."""
         self.system: System = system or Live(seed=seed, events=EVENTS)
         self.recorder = Recorder(self.system, keeps_events=system is None)
         self._alarm = alarm
@@ -150,7 +151,8 @@ class LiveEnvironment:
         """Do nothing, because every fault takes a view to select its nodes."""
 
     def view(self, cluster: str = "0") -> View:
-        """The answer of the front door or, if it does not respond, a cluster in which no node does."""
+        """Return the cluster as its front door describes it. If the front door does not respond, all nodes count as
+        down."""
         try:
             answer = self.system.ask(cluster_actor(cluster), DescribeCluster(limit=MOST_NODES), 5.0)
         except ActorError:

@@ -290,7 +290,7 @@ PART_FAULTS = {
 
 
 def find_breakage_mistake(part: str, fault: str, *, has_other_end: bool) -> str:
-    """Return why a part cannot break in this way, or nothing."""
+    """Return why a part cannot break in this way, or an empty string if it can."""
     if part not in PART_FAULTS:
         return f"a host has no part {part!r}; it has {', '.join(PART_FAULTS)}"
     if fault not in PART_FAULTS[part]:
@@ -358,7 +358,7 @@ EFFECTS = {
     "EngineFault": EngineFault.__struct_fields__,
     "Expectation": Expectation.__struct_fields__,
 }
-"""Without any of these fields, a step would have no effect."""
+"""For each argument type, the fields of which at least one must be set. Otherwise, the step would have no effect."""
 
 
 Submission = Annotated[
@@ -620,7 +620,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True):
     chaos: Chaos | None = None
     file: str = "scenario"
     warnings: tuple[str, ...] = ()
-    """About the Compose files that it deploys."""
+    """Warnings about the Compose files that the scenario deploys."""
 
 
 def shown_argument(argument: Any) -> str:

@@ -57,7 +57,8 @@ class History:
             self.open_calls += 1
 
     def call_answered(self, call: str, body: Any, *, executed: bool) -> None:
-        """The call was accepted with this ID. It is always either open or accepted."""
+        """Record that a call was accepted with this ID. The lock ensures that a call always counts as either open or
+        accepted."""
         with self._lock:
             self.accepted[call] = body
             if executed:
@@ -65,8 +66,8 @@ class History:
             self.open_calls -= 1
 
     def moment(self, now: float) -> float:
-        """The time in seconds, but always later than the previous one: virtual time may not advance between two
-        calls, although one ended before the other started."""
+        """Return a timestamp in seconds that is always later than the previous one. Virtual time may not advance
+        between two calls, even though one ended before the other started."""
         with self._lock:
             self._last = max(now, self._last + 1e-9)
             return self._last

@@ -172,7 +172,7 @@ class Inside:
         return {node: count for node, count in state.load_distribution(service).items() if node not in crashed}
 
     def list_unrecorded_crashes(self) -> list[str]:
-        """List the nodes that are down, if they are so many that the log cannot record it."""
+        """List the nodes that are down, but only if so many are down that the log cannot record it."""
         crashed = [name for name in self.names() if self.member(name) is None]
         members = self.members() if crashed else []
         newest = max(members, key=lambda node: node.applied, default=None)
@@ -207,7 +207,8 @@ class Inside:
 
 
 def _of(source: str, question: Callable[[Any], Any], otherwise: Any = 0) -> Any:
-    """A property: the answer of the object in the attribute `source`, or `otherwise` if there is none."""
+    """Create a property that applies `question` to the attribute `source`, or returns `otherwise` if that attribute is
+    None."""
 
     def answer(view: Any) -> Any:
         known = getattr(view, source)

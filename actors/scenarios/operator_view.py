@@ -16,7 +16,7 @@ from .stage import ANSWER_S, Stage
 from .views import ServiceView
 
 STATUS_NS = 1_000_000_000
-"""The pause between two questions for the status, once a condition uses it."""
+"""The interval at which the status is polled, once a condition uses it."""
 MAX_STATUS_WAIT_NS = 10_000_000_000
 
 Subject = tuple[str, str]
@@ -45,7 +45,7 @@ class StatusReader:
         self._due_ns = 0
 
     def read_now(self) -> None:
-        """Wait for an answer to a new question."""
+        """Request the status, and wait for the answer."""
         asked = self._ask()
         self._stage.pass_until(self._stage.now_ns + round(ANSWER_S * 1e9), lambda: asked.kept)
 
@@ -151,7 +151,7 @@ class OperatorView:
 
 
 def _suggest_name(name: str, known: list[str]) -> str:
-    """The services of a stack have its name as a prefix, which is easily forgotten."""
+    """Suggest a known name. First try it with a stack's prefix, which is easily forgotten."""
     for candidate in known:
         if candidate.endswith(f"_{name}"):
             return f"; did you mean {candidate!r}?"

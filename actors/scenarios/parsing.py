@@ -60,7 +60,7 @@ _WRONG = object()
 
 
 def read_scenario_file(file: FilePath | str, nodes: Sequence[str] | None = None, hosts: Sequence[str] = ()) -> Scenario:
-    """Raises WrongScenario, also for a file that cannot be read."""
+    """Read and parse a scenario file. Raises WrongScenario, even if the file just cannot be read."""
     path = FilePath(file)
     try:
         text = read_text(path)
@@ -74,8 +74,8 @@ def read_scenario_file(file: FilePath | str, nodes: Sequence[str] | None = None,
 def read_scenario(
     text: str, file: str = "scenario", nodes: Sequence[str] | None = None, hosts: Sequence[str] = ()
 ) -> Scenario:
-    """`nodes` and `hosts` are the names in an existing cluster, if the scenario will run on one. Otherwise, they follow
-    from `cluster`. Raises WrongScenario with all errors."""
+    """Parse a scenario. If it will run on an existing cluster, `nodes` and `hosts` are the names in that cluster.
+    Otherwise, the names follow from its `cluster` section. Raises WrongScenario with all errors."""
     try:
         document = Document(text, file)
     except InvalidYaml as error:
@@ -204,7 +204,7 @@ class _Reader:
             self._wrong(("clock",), HOSTS_NEED_VIRTUAL_CLOCK)
 
     def _timeouts(self, raft: RaftShape) -> None:
-        """The rules of RaftConfig for these values."""
+        """Check these values against the rules of RaftConfig."""
         times = (raft.heartbeat, raft.election_min, raft.election_max)
         heartbeat_ms, min_ms, max_ms = (ns_of(time) // 1_000_000 for time in times)
         if not 0 < heartbeat_ms < min_ms <= max_ms:
@@ -329,7 +329,8 @@ class _Reader:
         )
 
     def _note_clusters(self, verb: str, argument: Any, here: str) -> None:
-        """A service that is a cluster creates one with its name."""
+        """Record the nested clusters that a step creates. A service with `cluster` creates a cluster with the service's
+        name."""
         match verb:
             case "submit":
                 made = [request.name for request in service_requests(argument) if request.cluster is not None]
@@ -358,7 +359,7 @@ class _Reader:
         return words
 
     def _meaning(self, verb: str, argument: Any, path: Path) -> Any:
-        """Checks beyond the types. Returns the compiled condition, if there is one."""
+        """Check what an argument's type cannot express. Returns the compiled condition, if there is one."""
         self._needs(verb, path)
         fields = EFFECTS.get(type(argument).__name__, ())
         if fields and all(getattr(argument, field) is None for field in fields):
@@ -399,7 +400,7 @@ class _Reader:
                 self._node(leader, (*path, "leader"))
 
     def _needs(self, verb: str, path: Path, *, key: bool = False) -> None:
-        """Whether the cluster has what these faults concern."""
+        """Report an error if the cluster lacks the part that this verb's faults apply to."""
         part = {"disk": "disks", "engine": "engine"}.get(verb)
         if part is not None and part not in self.simulated:
             self._wrong(path, f"{verb} faults need `cluster: {{{part}: {{}}}}`", key=key)
@@ -466,7 +467,8 @@ class _Reader:
             self._wrong(path, f"a link joins two nodes, and {text!r} names one; for all links of it write {ends[0]}")
 
     def _partition(self, groups: list[list[str]], path: Path) -> None:
-        """Each node must be in one group. Words that refer to some nodes can only be resolved when the step runs."""
+        """Check that no node is in two groups, and that the partition cuts something. Group words such as `leader` can
+        only be resolved when the step runs."""
         first: dict[str, int] = {}
         for at, group in enumerate(groups):
             for inner, name in enumerate(group):
@@ -635,7 +637,7 @@ class _Reader:
             self._wrong((*path, "path"), f"{error}; {error.hint}" if error.hint else str(error))
 
     def _note_stack(self, document: dict[str, Any]) -> None:
-        """Raises InvalidCall."""
+        """Validate a stack's document, and record its services. Raises InvalidCall."""
         stack = document["stack"]
         self._stacks.append(stack)
         read = read_stack(stack, *read_body(make_stack_body(document)))
@@ -683,7 +685,7 @@ def _is_no_time(value: Any) -> bool:
 
 
 def _whole(value: Any) -> Any:
-    """5.0 is an integer, as in JSON Schema."""
+    """Convert a whole float such as 5.0 to an integer, because JSON Schema counts it as one."""
     return int(value) if isinstance(value, float) and value.is_integer() else value
 
 

@@ -18,7 +18,7 @@ class LastKnown:
         self._applied = 0
 
     def complete(self, answer: dict[str, Any] | None) -> dict[str, Any]:
-        """Without an answer, all nodes count as down."""
+        """Fill the gaps in an answer with the last known state. Without an answer, all nodes count as down."""
         if answer is None:
             return self._answer | {"leader": None, "nodes": [node | {"stats": {}} for node in self._answer["nodes"]]}
         nodes = [_NodePicture(node["id"], node["stats"], {}) for node in answer["nodes"]]
@@ -101,7 +101,8 @@ class _ServicePicture:
         self.on = {names.get(address, address): count for address, count in spread.items()}
 
     def discount_nodes(self, down: list[str], *, has_leader: bool) -> None:
-        """Leave out the replicas of nodes that are down, which the log may still have. It needs a leader to change."""
+        """Subtract the replicas of nodes that are down. The log may still list them, because it cannot change without a
+        leader."""
         alive = self.placed - sum(self.on.get(node, 0) for node in down)
         self.running = min(self.running, alive)
         if not has_leader:

@@ -164,8 +164,8 @@ def inspect_state(api: EngineApi, id: str, *, is_brief: bool = False) -> dict[st
 
 
 def progress_since_created(state: Mapping[str, Any], *, could_start: bool) -> Progress:
-    """Read the `State` of a container that the list shows as created. It may have started or completed since, and one
-    that could not be started must not be tried forever."""
+    """Read the `State` of a container that the list shows as created. It may have started or completed since. A
+    container that could not be started counts as ended, so that it is not retried forever."""
     if state["Running"]:
         return Progress("running")
     if has_started(state):
@@ -176,7 +176,7 @@ def progress_since_created(state: Mapping[str, Any], *, could_start: bool) -> Pr
 
 
 def _list_bindings(row: Row) -> tuple[tuple[str, int, int, str], ...]:
-    """Sort them, because the engine's order changes with each list."""
+    """List the ports that the engine has bound. They are sorted, because the engine's order changes with each list."""
     bindings = [
         (port.get("IP") or "0.0.0.0", port["PublicPort"], port["PrivatePort"], port.get("Type", "tcp"))
         for port in row.get("Ports") or ()

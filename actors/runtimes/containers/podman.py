@@ -64,8 +64,8 @@ def _log_size(options: dict[str, str]) -> dict[str, str]:
 
 
 def _security_option(option: str, profiles: Path | None) -> str:
-    """Docker takes a seccomp profile as text, and Podman the path of its file. Older versions know no value of
-    `no-new-privileges`."""
+    """Convert a security option for Podman. Docker takes a seccomp profile as text, whereas Podman needs the path of a
+    file. Older versions of Podman accept no value for `no-new-privileges`."""
     name, _, value = option.partition("=")
     if name == "no-new-privileges":
         return "" if value == "false" else name

@@ -41,14 +41,15 @@ class EngineFacts(msgspec.Struct, frozen=True, kw_only=True):
     publish_at: str = ""
     """Where ports are published if the addresses of containers cannot be reached from here."""
     host_ip: str = ""
-    """The address of ports with mode `host` that name none. Empty: all addresses of the machine."""
+    """The address for ports with mode `host` that do not specify an address. Empty means all addresses of the
+    machine."""
     image: ImageIdentity = ImageIdentity()
     image_config: Mapping[str, Any] = {}
     """Only needed for a database with standbys."""
     image_check: Healthcheck | None = None
     """The health check of the image, if that applies."""
     resolvers: Mapping[str, str] = {}
-    """By network, the address that answers for names, if the engine only knows the replicas on this host."""
+    """The DNS server to use in each network where the engine only knows the replicas on this host."""
     aliased: frozenset[str] = frozenset()
     """The networks with a resolver in which the engine has to know the names of the service all the same."""
     unlinked: frozenset[str] = frozenset()
@@ -71,7 +72,7 @@ class ContainerRequest(msgspec.Struct, frozen=True, kw_only=True):
     """The secrets and configs, by the directory to extract them to."""
     image: ImageIdentity
     logging: Logging
-    """`creation.py` checks the new container against these two."""
+    """`creation.py` checks the new container against `image` and `logging`."""
 
 
 def build_request(wanted: DesiredReplica, facts: EngineFacts) -> ContainerRequest:

@@ -1,9 +1,8 @@
 """Replicas as containers of Docker or Podman.
 
-Containers are found by their labels, a second one is prevented by the name, and calls use the engine's ID. A
-container is created with a name that starts with `new-`, receives its files, and is renamed before it is started. A
-container with its final name is therefore complete, and an incomplete one that a killed program has left
-can be recognised.
+Containers are found by their labels, their unique names prevent duplicates, and calls use the engine's ID. A container
+is created with a name that starts with `new-`, receives its files, and is renamed before it is started. A container
+with its final name is therefore complete, and an incomplete one that a killed program has left can be recognised.
 """
 
 from __future__ import annotations
@@ -447,7 +446,7 @@ class DockerRuntime:
         self._later.record(id, later, {row["Id"] for row in self._list.last_rows})
 
     def _start_again(self, details: Mapping[str, Any], wanted: DesiredReplica) -> None:
-        """Start a container that has ended. One that can no longer work is removed, so that a new one is created."""
+        """Start a container that has ended. If it can no longer work, remove it, so that a new container is created."""
         id, error = details["Id"], "its mounts or networks have changed"
         if still_fits(details, wanted):
             self._forget(id)

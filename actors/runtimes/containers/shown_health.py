@@ -35,12 +35,13 @@ _INIT_FOLDERS = ("/usr/local/libexec/docker", "/usr/libexec/docker", "/usr/local
 
 
 def can_show_health(api: EngineApi) -> bool:
-    """Podman runs no checks, and a program of this machine may not run on another one."""
+    """Check whether Raftyard can control the health that this engine reports. Podman runs no checks, and this machine's
+    `docker-init` may not run on a remote machine."""
     return not (api.is_podman or api.is_remote) and _find_init() is not None
 
 
 def with_shown_health(body: dict[str, Any]) -> dict[str, Any]:
-    """Give the body of a container the check. It fails until `show_health` is called."""
+    """Add the health check to a container's request body. The check fails until `show_health` is called."""
     body = body | {"Healthcheck": _CHECK, "Labels": body["Labels"] | {SHOWS_HEALTH: "true"}}
     if body["HostConfig"].get("ReadonlyRootfs"):
         body["Volumes"] = body.get("Volumes", {}) | {_FOLDER: {}}

@@ -14,7 +14,8 @@ from ..interface import ObservedReplica
 TIMEOUT_S = 1.0
 MAX_SOCKETS = 200
 _ANY_PORT = 9
-"""For containers without ports. Their kernel refuses the connection, which is an answer."""
+"""The port that is probed for containers without ports. Their kernel refuses the connection, which counts as an
+answer."""
 
 
 def probe_containers(replicas: Sequence[ObservedReplica], *, shares_address: bool) -> dict[str, bool]:

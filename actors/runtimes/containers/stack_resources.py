@@ -35,7 +35,8 @@ _LOOK_AGAIN_S = 5.0
 
 @contextmanager
 def _missing() -> Iterator[None]:
-    """The engine does not find a volume, a network or a driver. Without this, it would seem to miss the image."""
+    """Convert a 404 for a volume, a network or a driver to EngineRefused. Otherwise, it would be mistaken for a missing
+    image."""
     try:
         yield
     except EngineFailure as failure:
@@ -66,9 +67,12 @@ class StackResources:
     def ensured(
         self, wanted: DesiredReplica, new_in_pools: tuple[str, ...] = ()
     ) -> Iterator[tuple[DesiredReplica, tuple[str, ...]]]:
-        """Provide the volumes and networks of a container while it is being created. Yields the replica with the names
-        that its networks have here, and the volumes that exist with other options, which an engine never changes. If it
-        cannot be created, new volumes are removed again, because they would be taken for data."""
+        """Provide the volumes and networks of a container while it is being created.
+
+        Yields the replica with its networks' names in this engine, and the volumes that already exist with other
+        options, which an engine never changes. If the container cannot be created, new volumes are removed again,
+        because they would be mistaken for data.
+        """
         new: list[str] = []
         with self._removed_after_failure(new), _missing():
             outdated = self._make_volumes(wanted, new, new_in_pools)
@@ -95,7 +99,7 @@ class StackResources:
         return tuple(outdated)
 
     def _provided(self, wanted: DesiredReplica, name: str, network: Network) -> str:
-        """The name that a network has in the engine, where it exists now."""
+        """Make sure that a network exists, and return its name in the engine."""
         found_s, here, is_dockers = self._found.get(name, (-_LOOK_AGAIN_S, "", False))
         if found_s + _LOOK_AGAIN_S <= time.monotonic() or is_dockers != wanted.has_docker_networks:
             here = self._make_network(wanted, name, network)
@@ -159,7 +163,7 @@ class StackResources:
         return tuple(outdated)
 
     def _make_volume(self, wanted: DesiredReplica, mount: Mount, name: str) -> Mapping[str, object]:
-        """An existing one is not changed."""
+        """Create a volume and return its description. An existing volume is left unchanged."""
         with self._api.client() as client:
             made: Mapping[str, object] = client.create_volume(
                 name,
@@ -177,7 +181,7 @@ class StackResources:
             )
 
     def _make_network(self, wanted: DesiredReplica, name: str, network: Network) -> str:
-        """Returns its name in the engine."""
+        """Create a network unless it exists, and return its name in the engine."""
         with self._api.client() as client:
             known = {other["Name"]: other for other in client.networks(names=[name])}
             found = known.get(name)
@@ -214,8 +218,9 @@ class StackResources:
             return here
 
     def _is_left(self, wanted: DesiredReplica, network: Mapping[str, Any]) -> bool:
-        """Check whether this is a network of Docker's that the stack has given up, so that ours can have its name. One
-        with other containers gets a successor instead. Raises EngineConflict until the stack's have stopped."""
+        """Check whether this is a Docker network that the stack no longer uses, so that our network can take its name.
+        If it has other containers, it gets a successor instead. Raises EngineConflict until the stack's containers in
+        it have stopped."""
         labels, stack = network.get("Labels") or {}, wanted.stack
         owner = labels.get(IN_DOCKER_NETWORKS if f"{LABEL}home" in labels else f"{COMPOSE}project")
         if wanted.has_docker_networks or owner != stack:
@@ -228,9 +233,9 @@ class StackResources:
         return len(own) == len(users)
 
     def _is_foreign(self, kind: str, name: str, found: Mapping[str, object]) -> bool:
-        """Whether another installation has created it. Raises EngineRefused if it is in use there: two installations
-        must not share a database just because their stacks have the same name. If the other one no longer exists,
-        this one takes over."""
+        """Check whether another installation created this volume or network. Raises EngineRefused if that installation
+        still uses it: two installations must not share a database just because their stacks have the same name. If the
+        other installation no longer exists, ours takes over."""
         labels = found.get("Labels")
         owner = labels.get(f"{LABEL}home") if isinstance(labels, Mapping) else None
         if owner is None or owner == self._home:
@@ -247,7 +252,8 @@ class StackResources:
         return True
 
     def is_on_lan(self, networks: Mapping[str, Mapping[str, Any]], name: str) -> bool:
-        """Whether this machine cannot reach its own containers in one of these networks, which a container joins."""
+        """Check whether the container's network `name` is on the LAN, where this machine cannot reach its own
+        containers."""
         id = networks[name].get("NetworkID") or name
         if id not in self._drivers:
             with self._api.client() as client:
@@ -257,7 +263,7 @@ class StackResources:
         return self._drivers[id] in _ON_LAN
 
     def prune(self) -> None:
-        """Remove this home's networks without any containers, running or not, and give back their addresses."""
+        """Remove this installation's networks without any containers, running or not, and give back their addresses."""
         with self._lock, self._api.client() as client:
             ours = client.networks(filters={"label": [f"{LABEL}home={self._home}"]})
             rows = client.containers(all=True) if ours else []
@@ -277,8 +283,8 @@ class StackResources:
             self._spanning.release([*existing, *+self._in_use])
 
     def _remove_network(self, name: str) -> bool:
-        """Returns False if a container has just joined, or if Docker assumes so, because it sometimes fails to notice
-        that one has left."""
+        """Remove a network. Returns False if a container has just joined it, or if Docker believes that one is still
+        attached, because it sometimes misses a disconnect."""
         try:
             with self._api.client() as client:
                 client.remove_network(name)
@@ -293,7 +299,7 @@ def _check_cluster(kind: str, name: str, wanted: DesiredReplica, found: Mapping[
 
 
 def _with_networks(wanted: DesiredReplica, names: Mapping[str, str]) -> DesiredReplica:
-    """The replica in networks that have these names in the engine."""
+    """Return the replica with its networks renamed to their names in the engine."""
     if all(name == here for name, here in names.items()):
         return wanted
     networks = {names[name]: replace(network, exact_name=True) for name, network in networks_of(wanted).items()}

@@ -64,7 +64,8 @@ class ContainerUsage:
         return MemoryUse(free_mib=read_free_mib(groups.values()), used_mib=used_mib)
 
     def explain_kill(self, id: str) -> OutOfMemory:
-        """Find out whose memory has run out. The engine does not say, and the container's cgroup is gone."""
+        """Determine whether a killed container hit its own memory limit, or the host ran out of memory. The engine does
+        not say, and the container's cgroup is gone."""
         with refusing(self._api) as client:
             limit_mib = (client.inspect_container(id)["HostConfig"].get("Memory") or 0) // _MIB
         # Had it reached its limit, at least that much would be free now.
@@ -85,7 +86,8 @@ class ContainerUsage:
 
 
 def _groups_of(id: str, pid: int) -> dict[str, Path]:
-    """The cgroups of the container by controller, which is empty for version 2. None if they cannot be read here."""
+    """Return the container's cgroups by controller. In cgroup v2, the controller's name is empty. The result is empty
+    if they cannot be read here."""
     try:
         lines = Path(f"/proc/{pid}/cgroup").read_text(encoding="utf-8").splitlines()
     except OSError:

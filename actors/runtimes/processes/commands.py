@@ -33,8 +33,8 @@ _PIPE = 1 << 20
 _HANG_UP_S = 1.0
 """The time that processes have to end when their terminal or client is gone."""
 _ON_TERMINAL = ': <"$0"; exec "$@"'
-"""A script that makes a terminal the command's controlling terminal, so that keys such as Ctrl-C send it signals. That
-is the first terminal that the leader of a session opens."""
+"""A script that makes a terminal the command's controlling terminal, so that keys such as Ctrl-C send it signals. The
+first terminal that a session leader opens becomes its controlling terminal."""
 
 
 class ProcessCommand:

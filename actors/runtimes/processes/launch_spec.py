@@ -162,8 +162,9 @@ def inside(folder: Path, target: str) -> Path:
 
 
 def _place_of(mount: Mount, wanted: DesiredReplica, folder: Path, volumes: Path) -> Path:
-    """Return the actual location of a volume. Named ones are next to all replicas, and so are anonymous ones, which
-    belong to the slot. Each run of a cron service has new ones in its own folder."""
+    """Return the actual location of a volume. Named and anonymous volumes are stored outside of the replica's folder;
+    anonymous volumes belong to the slot. Only each run of a cron service gets new anonymous volumes, in its own
+    folder."""
     if mount.type == "bind":
         return Path(mount.source)
     if not mount.source:

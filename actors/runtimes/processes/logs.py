@@ -32,7 +32,7 @@ _TAIL_BYTES = 256 * 1024
 _TAIL_LINE = 256
 """How many bytes are read at least for each line, if only the last lines are requested."""
 _REACHES = (64 * 1024, _MIB, 4 * _MIB)
-"""How much more is read at each attempt to find enough lines, and the beginning of the first one."""
+"""How many extra bytes each successive attempt reads, to find enough lines and the beginning of the first line."""
 _CUT = "[the beginning of this line is omitted] "
 
 
@@ -101,7 +101,7 @@ class ProcessLog:
                 return False
 
     def _unstored_marks(self) -> list[tuple[int, int]]:
-        """Return the marks, including the one that could not be written."""
+        """Return the marks, plus a mark for the current size if that could not be written to disk."""
         marks = (self._marks() if self._times.exists() else []) or [(0, 0)]
         now = os.stat(self._log)
         size, time_ns = marks[-1]

@@ -1,4 +1,5 @@
-"""Users and groups have different numbers on each host, so the files of processes keep the names of their owners."""
+"""Maps file owners between hosts. Users and groups have different IDs on each host, so copies preserve their names
+instead."""
 
 from __future__ import annotations
 
@@ -22,8 +23,8 @@ class Owners(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def local_owners(numeric: Collection[str] = ()) -> Owners:
-    """Read the users and groups of this host. `numeric` are the `user` settings of replicas, whose numbers are the same
-    on all hosts."""
+    """Read the users and groups of this host. `numeric` lists the `user` settings of replicas. Numeric IDs among these
+    are the same on all hosts, so they are left out."""
     uids = {user.partition(":")[0] for user in numeric}
     gids = {user.rpartition(":")[2] for user in numeric}
     users = {entry.pw_name: entry.pw_uid for entry in pwd.getpwall()[:_MOST] if str(entry.pw_uid) not in uids}

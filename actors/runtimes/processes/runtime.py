@@ -454,12 +454,13 @@ class ProcessRuntime:
         return check_process(seen, ports)
 
     def find_listening(self, ids: tuple[str, ...]) -> dict[str, bool]:
-        """Return nothing: processes share the network of their host, so its sockets say nothing about a single one."""
+        """Return an empty result. Processes share their host's network, so its sockets say nothing about an individual
+        process."""
         return {}
 
     def probe_replicas(self, replicas: tuple[ObservedReplica, ...]) -> dict[str, bool]:
-        """Return nothing: all that is known about processes comes from their folders, which are what does not
-        respond."""
+        """Return an empty result. Processes are only known through their folders, and this is called when those folders
+        do not respond."""
         return {}
 
     def open_channel(self, seen: ObservedReplica, target: ChannelTarget, buffers: ChannelBuffers) -> Transfer:

@@ -29,7 +29,8 @@ class VolumeBackups:
     """Backs up the volumes of processes.
 
     `paused` is a file with the process groups that are paused during a copy: if this program ends meanwhile, its next
-    start continues them. Other files of jobs are beside it."""
+    start resumes them. Other files of jobs are beside it.
+    """
 
     def __init__(self, paused: Path) -> None:
         self._paused = paused
@@ -64,7 +65,8 @@ class VolumeBackups:
                 atexit.unregister(end)
 
     def _end(self, place: LocalPlace) -> None:
-        """End the copy, which would otherwise contain files from different moments."""
+        """Kill the copy, and then resume the paused processes. Otherwise, the copy would contain files from different
+        moments."""
         if place.command is not None:
             place.command.kill()
         self._continue()
@@ -78,7 +80,7 @@ class VolumeBackups:
 
 
 class LocalPlace:
-    """Implements `Place`. Its commands inherit `files`. `private` is a directory that ends with the job."""
+    """Implements `Place`. Its commands inherit `files`. `private` is a directory that is deleted when the job ends."""
 
     def __init__(
         self,

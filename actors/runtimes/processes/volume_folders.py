@@ -98,7 +98,7 @@ class VolumeFolders:
         return *named, *sum_by_slot(anonymous)
 
     def writers(self, mounts: tuple[DataMount, ...]) -> tuple[VolumeWriter, ...]:
-        """See `RuntimeVolumes.writers`. Of all processes, only replicas are known."""
+        """See `RuntimeVolumes.writers`. Only replicas are found, not other processes."""
         running = [
             VolumeWriter(
                 name=f"{replica.service}.{replica.slot}",

@@ -19,8 +19,8 @@ from .repository import TIMED_OUT, Repository
 
 SHORT_COPY_S = 20.0
 MOST_EARLY_COPIES = 3
-"""Before a pause, the data is copied up to this many times until a copy is quick, so that little is left for the
-pause."""
+"""The maximum number of copies before a pause. The data is copied until a copy is quick, so that little is left to copy
+during the pause."""
 _SYNC = Limit(total_s=15 * 60, idle_s=15 * 60, stuck_s=5 * 60, is_blind=True)
 
 _MEASURE = read_script(__file__, "measure.sh")

@@ -63,8 +63,8 @@ def with_room(repository: Repository, upload: Callable[[], T]) -> T:
 
 
 def _make_room(repository: Repository, *, is_full: bool, spares_recent: bool) -> bool:
-    """Delete old backups, and return whether another attempt is worthwhile. Each kind of storage has its own words for
-    being full, so expired backups are deleted after any failure."""
+    """Delete old backups, and return whether another attempt is worthwhile. Each kind of storage reports being full
+    with a different message, so expired backups are deleted after any failure."""
     try:
         repository.open()  # Unlike the other calls, this gives up soon if the repository does not answer.
         listing = repository.snapshots()

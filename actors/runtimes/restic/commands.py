@@ -61,12 +61,13 @@ class Limit(NamedTuple):
     is_blind: bool = False
     can_cancel: bool = True
     ends_itself_s: float = 0.0
-    """After this time, restic is interrupted from inside its own place, which is quicker than asking an engine to do
-    so."""
+    """After this time, restic is interrupted by a `timeout` command that runs next to it, which is quicker than asking
+    an engine to do so."""
 
 
 OPENING = Limit(total_s=60, idle_s=60, stuck_s=60)
-"""restic 0.17 and later retry a refused connection for 15 minutes, and all versions wait for a silent server."""
+"""The limit for opening a repository. It is needed because restic 0.17 and later retry a refused connection for 15
+minutes, and all versions wait for a silent server."""
 TRANSFER = Limit(total_s=7 * 24 * 3600, idle_s=15 * 60, stuck_s=60)
 PAUSED = Limit(total_s=10 * 60, idle_s=30, stuck_s=15)
 PAUSED_FOR_RELEASE = PAUSED._replace(ends_itself_s=4.0)

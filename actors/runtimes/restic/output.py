@@ -24,7 +24,7 @@ UNSAVED = "unsaved"
 PROJECT = "project"
 """A tag whose value is the stack of a directory, and its path in the project. It is percent-encoded, too."""
 _FULL = re.compile(r"no space left|quota|insufficient storage|SSH_FX_FAILURE", re.IGNORECASE)
-"""OpenSSH's SFTP server has no code of its own for a full disk."""
+"""Matches errors that may mean a full repository. OpenSSH's SFTP server has no specific code for a full disk."""
 _LINE = re.compile(r"^(Fatal: |error: |rclone: |subprocess ssh: )+")
 _NOISE = re.compile(
     r"Is there a repository at|^the `unlock` command|^\s*$|^unlock|signal [\w /]{1,30} received|Permanently add"
@@ -47,7 +47,7 @@ _ABSENT = re.compile(
 revoked access key "does not exist" in its records."""
 _HARMLESS = re.compile("no such file or directory|storing the file again")
 _NO_REPOSITORY, _SOME_UNREAD = 10, 3
-"""Exit codes. Versions before 0.17 do not have the first one."""
+"""The exit codes of restic. Versions before 0.17 do not have `_NO_REPOSITORY`."""
 
 
 class Stored(msgspec.Struct):
@@ -103,8 +103,8 @@ def read_snapshots(output: str, name: str = "", project_name: str = "") -> Listi
 
 
 def _select_directory(stored: list[Stored], name: str, project_name: str) -> list[Stored]:
-    """Select the snapshots of a project's directory. At a former path, untagged snapshots count, too: they are from an
-    older version, or void another one."""
+    """Select the snapshots of a project's directory, including those made at its former paths. At a former path,
+    snapshots without a project tag also count: they are from an older version, or void another snapshot."""
     former = {snapshot.hostname for snapshot in stored if unquote(snapshot.tag(PROJECT)) == project_name}
     return [
         snapshot

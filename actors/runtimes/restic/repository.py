@@ -98,7 +98,8 @@ class Repository:
         return set(self.read("reading the repository", "list", kind).split())
 
     def read_back(self, id: str) -> None:
-        """Read and verify all data of a snapshot, which needs no room. The cache would hide missing files."""
+        """Read and verify all data of a snapshot, without using disk space. The cache is bypassed, because it would
+        hide missing files."""
         script = 'restic dump "$1" / --no-lock --no-cache --quiet >/dev/null'
         self.checked(self.script(script, "reading the backup", id))
 
@@ -107,8 +108,9 @@ class Repository:
         self.checked(self.restic("deleting old backups", "prune", "--quiet", *options))
 
     def _unlock(self) -> bool:
-        """Remove all locks if nobody has renewed any. `restic unlock` would also remove a new lock of another machine
-        or container with the same host name, because it does not see that process."""
+        """Remove all locks if they are all stale, and return whether that was done. A plain `restic unlock` would also
+        remove a fresh lock of another machine or container with the same host name, because it cannot see that
+        process."""
         now_ms = time.time() * 1_000
         for id in sorted(self.ids("locks")):
             shown = self.restic("reading a lock", "cat", "lock", id, "--no-lock", limit=OPENING)

@@ -81,9 +81,11 @@ def _save_present_data(repository: Repository) -> None:
 
 
 def _needs(repository: Repository, backup: output.Stored) -> tuple[int, tuple[str, ...]]:
-    """Return the room that a backup needs in MiB, and the options of `restic restore`. restic 0.15 and later can
-    restore holes. They also make holes of zeros that a database has reserved, so this is only done if the volume had
-    some."""
+    """Return the space that a backup needs in MiB, and the options for `restic restore`.
+
+    restic 0.15 and later can restore sparse files. But that also turns zeros that a database has preallocated into
+    holes, so it is only done if the volume had sparse files.
+    """
     shown = repository.read("measuring the backup", "stats", backup.id, "--mode", "restore-size", "--json")
     length_mib = msgspec.json.decode(shown.strip().splitlines()[-1], type=_Size).total_size >> 20
     used_mib = backup.as_backup().size_mib

@@ -1,7 +1,10 @@
-"""Which backups `keep` retains. These are the rules of `restic forget`, in UTC, with three additions. The last
-backup of every history stays, so that data which has started again from nothing never displaces what was there before.
-An incomplete backup displaces no complete one. And periods spare recent backups, because the last one of a day may be
-from after a mishap."""
+"""Decides which backups `keep` retains.
+
+These are the rules of `restic forget`, in UTC, with three additions. First, the last backup of every history is kept,
+so that data that has started again from scratch never displaces the earlier data. Second, an incomplete backup never
+displaces a complete one. Third, rules by period also keep all recent backups, because the last backup of a day may have
+been made after a mishap.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,8 @@ RECENT_MS = 48 * 3_600_000
 
 
 def select_recent(snapshots: Sequence[Snapshot], keep: Keep, now_ms: int) -> tuple[Snapshot, ...]:
-    """Select the backups that also stay while there is room. `last` alone is an exact number."""
+    """Select the recent backups, which are kept in addition as long as there is room. There are none if `keep` only
+    sets `last`, which is an exact count."""
     if keep == Keep(last=keep.last):
         return ()
     return tuple(backup for backup in snapshots if now_ms - backup.time_ms < RECENT_MS)
@@ -42,8 +46,11 @@ def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
 
 
 def kept_with_releases(snapshots: Sequence[Snapshot], keep: Keep, held: Collection[str]) -> tuple[Snapshot, ...]:
-    """Apply `keep` so that backups before releases displace no others. They stay while a listed release has `held`
-    them, or while `keep` would choose them among all: a new cluster lists no releases, and may have no newer backup."""
+    """Apply `keep` so that backups made before releases do not displace other backups.
+
+    Such a backup is kept if a listed release holds it (`held`), or if `keep` would choose it among all snapshots. The
+    second rule is for a new cluster, which lists no releases and may have no newer backup.
+    """
     ordinary = [snapshot for snapshot in snapshots if not snapshot.release]
     staying = {*held, *[snapshot.id for snapshot in kept(ordinary, keep)]}
     staying |= {snapshot.id for snapshot in kept(snapshots, keep) if snapshot.release}

@@ -25,8 +25,8 @@ _SET_UP = read_script(__file__, "set_up_ssh.sh")
 
 @contextmanager
 def logged_in(repository: Repository, known_hosts: Path) -> Iterator[None]:
-    """Let restic use SFTP within this context. The place provides $PRIVATE, a directory that ends with the job, and
-    $USER_SSH if the user's keys and settings are not in $HOME/.ssh."""
+    """Let restic use SFTP within this context. The place provides $PRIVATE, a directory that is deleted when the job
+    ends, and $USER_SSH if the user's keys and settings are not in $HOME/.ssh."""
     task = repository.task
     if task.creates_key:
         task.control.new_key = new_key()

@@ -9,7 +9,7 @@ from .output import Stored
 from .repository import Repository
 
 MAX_PART = 100_000
-"""Linux limits a variable to 128 KiB."""
+"""The text is passed in parts of this size, because Linux limits an environment variable to 128 KiB."""
 MIN_EXPIRED = 24
 """How many backups have to expire before they are deleted. Deleting locks the whole repository, which volumes may
 share."""

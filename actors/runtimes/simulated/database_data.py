@@ -1,4 +1,4 @@
-"""What a simulated database stores in its volume, and what its clients have been told."""
+"""What a simulated database stores in its volume, and what has been acknowledged to its clients."""
 
 from __future__ import annotations
 

@@ -33,13 +33,14 @@ class SimulatedDatabases:
         self._stepped_ns = 0
 
     def join(self, network: DatabaseNetwork, host: str) -> None:
-        """Reach the members on other engines, under this name. Call it before any replica starts."""
+        """Connect this engine to a network under the name `host`, so that it reaches the members on other engines. Call
+        this before any replica starts."""
         self.network = network
         self._host = host
 
     def write(self, volume: str) -> None:
-        """Let a client commit in each replica with this volume that admits it, whatever the name of its service
-        says."""
+        """Let a client commit in each replica that has this volume and accepts writes, regardless of where the
+        service's name routes to."""
         with self.network.lock:
             for id, wanted in self._running().items():
                 if volume not in named_volumes(wanted, written=True):

@@ -22,7 +22,7 @@ DECLARES_VOLUME = "declares-volume"
 
 
 class SimulatedRegistry:
-    """What engines pull from. `publish` gives a name to a newer image."""
+    """The registry from which simulated engines pull. `publish` points a name at a newer image."""
 
     def __init__(self) -> None:
         self.is_away = False
@@ -78,7 +78,7 @@ class SimulatedImages:
         self.registry = SimulatedRegistry()
         """Several engines can share a registry."""
         self.names: dict[str, str] = {}
-        """The pinned names of the images that other names mean on this machine, where users can change them."""
+        """Maps image names on this machine to pinned names. Users can reassign these names."""
         self.disk: Disk | None = None
         self._marks: dict[str, int] = {}
         self._layers: dict[str, tuple[str, ...]] = {}

@@ -18,7 +18,7 @@ BUSY_NS = 100 * NS_PER_MS
 STREAMS_NS = 1_400 * NS_PER_MS
 """For how long a standby still reports that it streams after its primary has fallen silent."""
 ALONE_NS = 5_000 * NS_PER_MS
-"""A primary forgets a silent standby after this long, and stops after having had none for as long."""
+"""A primary drops a standby that has been silent for this long, and stops once it has had no standby for this long."""
 
 
 class ReadOrder(NamedTuple):
@@ -40,7 +40,8 @@ class _Standby(NamedTuple):
 
 
 class SimulatedMember:
-    """A member, which only acts in `step`. Its `data` is in the volume, and everything else ends with its container."""
+    """A simulated member, which only acts in `step`. Its `data` is stored in the volume; all other state is lost with
+    its container."""
 
     def __init__(self, network: DatabaseNetwork, host: str, volume: SimulatedVolume, ledger: Ledger) -> None:
         self._network = network
@@ -205,8 +206,8 @@ class SimulatedMember:
     # -- the primary
 
     def _promote(self, order: ReadOrder) -> None:
-        """Promote the member, but only from the position for which it was elected. It can therefore only happen
-        once."""
+        """Promote the member, but only from the position for which it was elected. A promotion can therefore only
+        happen once."""
         if order.line == (*self.data.line, (order.epoch, len(self.data.records))):
             self._store(line=order.line)
             self._barrier = self._append()

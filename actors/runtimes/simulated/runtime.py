@@ -104,7 +104,7 @@ class _Replica(msgspec.Struct, kw_only=True, eq=False):
     state: Literal["created", "running", "ended"] = "created"
     whole: bool = False
     name: str = ""
-    """Empty while its ID stands for its unique name."""
+    """The container's public name. Empty if it only has its unique name, for which the simulation uses its ID."""
     exit_code: int | None = None
     started_ns: int = 0
     ignores_stop: bool = False
@@ -164,7 +164,7 @@ class SimulatedEngine:
         self._writes: dict[str, list[VolumeUse]] = {}
         """To which volumes running replicas write, by their IDs."""
         self.start_times_s: Mapping[str, float] = {}
-        """By service: how long its replicas need at least until they answer, or how long the replicas of a job run."""
+        """By service, the minimum time until its replicas answer. For a job, how long its replicas run."""
         self.job_s: float | None = None
         """How long the replicas of other jobs run, unless their spec says so. None: until they are stopped."""
         self.outages: list[HostOutage] = []
@@ -268,8 +268,8 @@ class SimulatedEngine:
         yield Step(kind="stop", id=id)
 
     def _create(self, wanted: DesiredReplica) -> Steps[str]:
-        """Create a replica and start it. It gets its unique name, which means that all files are complete, before the
-        start."""
+        """Create a replica and start it. Before the start, it gets its unique name, which marks its files as
+        complete."""
         if self._refuses(wanted.spec):
             raise EngineRefused(self.refuses_mounts)
         if (error := self.disk.application_error) is not None:
@@ -560,8 +560,8 @@ class SimulatedEngine:
         return replica.state == "running" and now_ns >= replica.started_ns + round(start_s * NS_PER_S)
 
     def _was_interrupted(self, replica: _Replica) -> bool:
-        """Check whether a replica was ended while the engine stopped, which takes a moment, or by a user before
-        that."""
+        """Check whether a replica ended during a shutdown of the engine, which takes a moment, or was stopped by a user
+        before a shutdown."""
         if replica.is_stopped and replica.ended_ns is not None:
             return any(replica.ended_ns <= stopped_ns for stopped_ns in self._stopped_ns)
         return replica.ended_ns is not None and any(
@@ -591,7 +591,8 @@ class SimulatedEngine:
     ) -> None:
         """Make the engine unavailable for this long. Requests in progress may or may not have been carried out.
 
-        loses_replicas: all of them are asked to end, and do so with this exit code; None: 0, unless they ignore that.
+        With `loses_replicas`, all replicas end with `exit_code`. If that is None, they exit with 0, or are killed if
+        they ignore the stop signal.
         """
         with self._lock:
             self.advance(now_ns)
@@ -641,7 +642,8 @@ class SimulatedEngine:
             return replica.wanted.key
 
     def stop_container(self, now_ns: int, id: str, *, is_slow: bool = False) -> None:
-        """Stop a replica, as `docker stop` does. A slow one only fails its checks, until it is stopped again."""
+        """Stop a replica, as `docker stop` does. With `is_slow`, it only fails its health checks until this is called
+        again."""
         with self._lock:
             self.advance(now_ns)
             if not is_slow:

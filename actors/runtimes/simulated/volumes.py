@@ -34,7 +34,7 @@ class SimulatedVolume(msgspec.Struct, kw_only=True):
 
 
 class VolumeUse(msgspec.Struct, kw_only=True, eq=False):
-    """A replica has written to the volume with this name during this time, whatever has become of the data."""
+    """A period during which a replica wrote to the named volume, regardless of what later happened to the data."""
 
     name: str
     volume: SimulatedVolume

@@ -71,7 +71,8 @@ class Checker:
         self.ended()
 
     def is_new(self, node: Node) -> bool:
-        """Whether no node had applied this much before. Raft guarantees that the others reach an equal state."""
+        """Check whether this node has applied more entries than any node before. Raft guarantees that the other nodes
+        reach the same state, so they need no check."""
         before, self._applied = self._applied, max(self._applied, node.applied)
         return node.applied > before
 
@@ -86,7 +87,7 @@ class Checker:
 
 
 class ReplicaChecker(Checker):
-    """A property of replicas, which needs some."""
+    """The base class for properties of replicas. Such a property is only exercised if a replica was placed."""
 
     def __init__(self, inside: Inside, history: History) -> None:
         super().__init__(inside, history)

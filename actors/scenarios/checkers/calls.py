@@ -22,7 +22,7 @@ class Retold:
     def __init__(self, entries: Iterable[tuple[int, bytes]]) -> None:
         self.state = ClusterState()
         self.executed: dict[str, int] = {}
-        """How often each call was executed, by itself or with the one that absorbed it."""
+        """How often each call was executed, either by itself or as part of the call that absorbed it."""
         self._term = 0
         machine = sessions.Sessions(self)
         for index, (term, payload) in enumerate(entries, start=1):
@@ -32,7 +32,7 @@ class Retold:
         self.digest = sha256(machine.snapshot()).digest()
 
     def apply(self, index: int, command: bytes) -> dict[str, Any]:
-        """Like a node's state machine, but counting."""
+        """Apply a command as a node's state machine does, and count the calls that it executes."""
         outcome = self.state.apply(index, self._term, commands.decode(command))
         if outcome.ok and outcome.call is not None and outcome.call.executed_index == index:
             for call in (outcome.call.id, *outcome.call.absorbed):

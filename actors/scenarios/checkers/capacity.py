@@ -7,7 +7,7 @@ from .base import ReplicaChecker
 
 
 class CapacityNeverExceeded(ReplicaChecker):
-    """Applies to the state of every node."""
+    """Compares each node's load with its capacity, in the replicated state."""
 
     name = "capacity-never-exceeded"
     promise = "no node is given more slots than its capacity"

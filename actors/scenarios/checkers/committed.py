@@ -14,8 +14,8 @@ from .base import Checker
 
 
 class Committed(NamedTuple):
-    """An entry that `member` returned to be applied, in the term `by`. It was therefore committed in that term or
-    before, whatever its own `term` is."""
+    """An entry that `member` handed out for applying during the term `by`. It was therefore committed in that term or
+    earlier, whatever its own `term` is."""
 
     term: int
     digest: bytes

@@ -64,7 +64,7 @@ def _why_pending(name: str, detail: Mapping[str, Any] | None) -> str | None:
 
 
 def why_unsettled(inside: Inside) -> str | None:
-    """Say what the actors of a cluster still have to do, or disagree about. Only the virtual clock can look."""
+    """Say what the actors of a cluster still have to do, or disagree about. This only works on the virtual clock."""
     front = inside.front
     reading = [name for name in inside.names() if inside.member(name) is None]
     if reading:
@@ -111,7 +111,8 @@ def _why_tasks(state: ClusterState, inside: Inside) -> str | None:
 
 
 def _why_replicas(state: ClusterState) -> str | None:
-    """Replicas only wait for a suitable node, with a reason, and updates only for room."""
+    """Say why the replicas have not settled. Replicas may only wait for a suitable node, and with a stated reason.
+    Updates may only wait for room."""
     if state.pending_calls():
         return f"calls wait: {[call.id for call in state.pending_calls()]}"
     rebalance = state.rebalance()

@@ -33,7 +33,7 @@ class EarlyChecks:
         self._notice_ns = max(_BETWEEN_HOSTS_NS if has_hosts else _ON_ONE_MACHINE_NS, election_ns)
         self.is_enabled = True
         self.step = ""
-        """The current step of a file, which then names faults and checks in warnings."""
+        """The current step of a scenario file. If set, warnings use it as the name of faults and checks."""
         self._last_fault: _Fault | None = None
         self._is_noticed = False
         """Whether a check has waited for something since the last fault."""
@@ -52,7 +52,8 @@ class EarlyChecks:
             self.is_enabled = was_enabled
 
     def begins_series(self) -> bool:
-        """Check whether the next fault is the first of a series. Checks are compared with the state before that one."""
+        """Check whether the next fault is the first of a series. Checks are compared with the state before that first
+        fault."""
         if not self.is_enabled:
             return False
         fault = self._last_fault

@@ -39,7 +39,7 @@ class NotLinearizable(AssertionError):
 
 
 def check(history: Iterable[Operation], model: Model = register) -> None:
-    """Raises NotLinearizable."""
+    """Raise NotLinearizable unless the history is linearizable."""
     keys: dict[str, list[Operation]] = {}
     for operation in history:
         keys.setdefault(operation.key, []).append(operation)
@@ -54,8 +54,8 @@ def is_linearizable(operations: list[Operation], model: Model = register) -> boo
 
 
 def stuck(operations: list[Operation], model: Model, *, is_shown: bool = False) -> list[Operation] | None:
-    """None if there is an order, otherwise the longest one that was found. For display, it is extended as far as
-    possible, even if it cannot succeed."""
+    """Search for a valid order. Return None if there is one, and otherwise the longest partial order that was found.
+    With `is_shown`, that order is extended as far as possible for display, even if it cannot succeed."""
     operations = sorted(operations, key=lambda operation: operation.start)
     if not operations:
         return None
@@ -99,8 +99,8 @@ def _all_of(candidates: list[int], done: int, state: Any) -> list[int]:
 
 
 def _filter_for(operations: list[Operation], model: Model) -> Callable[[list[int], int, Any], list[int]]:
-    """Returns the candidates that are worth trying, given the completed operations and the state. Without it,
-    simultaneous writes would require trying all of their orders."""
+    """Return a function that selects the candidates worth trying, given the completed operations and the state. Without
+    this filter, simultaneous writes would require trying all of their orders."""
     kinds = {operation.kind for operation in operations} - {"get"}
     written = [operation.argument for operation in operations if operation.kind != "get"]
     if model is register and kinds <= {"put"} and len(set(written)) == len(written):
@@ -111,7 +111,7 @@ def _filter_for(operations: list[Operation], model: Model) -> Callable[[list[int
 
 
 class _Register:
-    """For a register to which no value is written twice."""
+    """Filters the candidates for a register to which no value is written twice."""
 
     def __init__(self, operations: list[Operation]) -> None:
         self._operations = operations
@@ -143,7 +143,8 @@ class _Register:
 
 
 class _Text:
-    """For a text that only grows: every read returned the beginning of the longest one, which shows the order."""
+    """Filters the candidates for a text that only grows. Every read returned a prefix of the longest result, which
+    reveals the order of the writes."""
 
     def __init__(self, operations: list[Operation]) -> None:
         self._operations = operations
@@ -200,7 +201,8 @@ def smallest(operations: list[Operation], model: Model = register) -> list[Opera
 
 
 def _matters(operation: Operation, others: list[Operation]) -> bool:
-    """An unknown outcome that no read has seen can be omitted. Otherwise, each one would double the search."""
+    """Check whether an operation must be included in the search. An operation with an unknown outcome that no read has
+    seen can be omitted; each of these would otherwise double the search."""
     return operation.end is not None or _is_seen(operation, others)
 
 

@@ -24,7 +24,8 @@ class AtMostOneLeaderPerTerm(Checker):
     def __init__(self, inside: Inside, history: History) -> None:
         super().__init__(inside, history)
         self._leaders: dict[tuple[str, int, str], str] = {}
-        """By cluster, term and source: cores have IDs, which for nodes that joined differ from the names in events."""
+        """The leaders by cluster, term and source. The sources are kept apart because cores report IDs, which differ
+        from the names in events for nodes that joined later."""
 
     def stepped(self, core: Raft, event: Any, ready: Ready) -> None:
         for change in ready.changes:

@@ -8,7 +8,7 @@ from .base import Checker
 
 
 class DataStaysOnItsHost(Checker):
-    """Watches every scenario that has neither separate hosts nor says that it means one machine."""
+    """Runs in every scenario that neither has separate hosts nor sets `one_machine`."""
 
     name = "data-stays-on-its-host"
     promise = "no replica takes its data along to another node"

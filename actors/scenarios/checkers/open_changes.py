@@ -87,8 +87,11 @@ class OpenChanges:
             change.is_examined = True
 
     def find_not_begun(self, *, counts_replicas: bool, is_awaited: bool) -> OpenChange | None:
-        """Return the change whose effects a check cannot have seen yet. One that `counts_replicas` has seen them once
-        these numbers differ. One that `is_awaited` is meant to outlast an update."""
+        """Return the change whose effects a check cannot have seen yet, if any.
+
+        A check that `counts_replicas` has seen the effects once the numbers of running replicas have changed. A check
+        that `is_awaited` is meant to outlast an update, so it is also too early while an update is in progress.
+        """
         change, stage = self._unseen, self._stage
         if change is None or change.cluster != stage.cluster:
             return None

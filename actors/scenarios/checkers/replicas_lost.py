@@ -16,7 +16,7 @@ GRACE_S = 10.0
 
 
 class NoReplicaLost(ReplicaChecker):
-    """While there is a leader with a majority, no replica may be missing for longer than this."""
+    """While there is a leader with a majority, no replica may be missing for longer than `GRACE_S`."""
 
     name = "no-replica-lost"
     promise = f"while there is a leader, no replica for which there is room is missing for {GRACE_S:g} s"
@@ -27,7 +27,7 @@ class NoReplicaLost(ReplicaChecker):
         self._progress: tuple[str, int, int] = ("", 0, 0)
 
     def passed(self, t_ns: int) -> None:
-        """The replicas that are missing, and since when."""
+        """Record which replicas are missing and since when, and fail if any has been missing for too long."""
         missing = self._look()
         self._missing = {what: self._missing.get(what, t_ns) for what in missing}
         for what, since in self._missing.items():
@@ -41,7 +41,8 @@ class NoReplicaLost(ReplicaChecker):
         return [*_not_placed(node.state), *self._not_run(node.state)]
 
     def _can_decide(self, leader: str) -> bool:
-        """Whether it hears from a majority. Otherwise, it will step down, and nothing can be agreed on until then."""
+        """Check whether the leader hears from a majority. Otherwise, it will step down, and nothing can be agreed on
+        until then."""
         voters = [name for name in self.inside.names() if self._is_voter(leader, name)]
         heard = [
             name

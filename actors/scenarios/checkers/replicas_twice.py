@@ -9,7 +9,7 @@ from .base import ReplicaChecker
 
 
 class NoReplicaTwice(ReplicaChecker):
-    """According to the replicated state, and to what the agents run.
+    """Checks both the replicated state and what the agents run.
 
     An isolated node keeps running its replicas while others have replaced them. These are different tasks in the same
     slot. In the replicated state, only one of them is desired, and a task is never on two nodes.

@@ -1,4 +1,5 @@
-"""Conditions that have to hold at some moment of at least one seed, which proves that a campaign has met its subject.
+"""Conditions that have to hold at some moment of at least one seed, which proves that a campaign has reached the
+situation that it is meant to test.
 
 A run only records whether each of them has held. The verdict belongs to whatever runs all the seeds: `run_campaign`,
 or the pytest plugin.

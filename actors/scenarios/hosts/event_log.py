@@ -9,12 +9,13 @@ from ...system.events import EventLog
 from .machine import SimulatedHost
 
 _OF_LEADERS = frozenset({"leader-elected", "leader-stepped-down"})
-"""Every host reports these, and repeats them when it hears from the leader again."""
+"""Events that every host reports, and repeats when it hears from the leader again."""
 _OF_ONE_NODE = frozenset({"election-started", "vote-granted", "log-truncated", "committed"})
 
 
 class MergedEvents:
-    """Events without a term only concern their host, whose name they get. Others may be reported by all hosts."""
+    """Merges the hosts' events. An event without a term only concerns its own host, and is labelled with that host's
+    name. Other events may be reported by all hosts."""
 
     def __init__(self, log: EventLog) -> None:
         self._log = log
@@ -22,7 +23,7 @@ class MergedEvents:
         """The host that was the first to report an event, and its number in the merged log."""
 
     def follow_host(self, host: SimulatedHost, events: EventLog) -> None:
-        """Add the events of one life of a server."""
+        """Add the events of one run of a server, from its start to its end."""
         numbers: dict[int | None, int] = {}
 
         def add(event: Event) -> None:

@@ -39,9 +39,9 @@ _WRITE_NS = 500 * NS_PER_MS
 
 
 class SimulatedHosts(Virtual):
-    """The system of a scenario with separate hosts. It keeps the time, the merged events and the scenario's own
-    actors. Calls that name any other actor go to the host that has it. Of front doors, which all hosts have, that is
-    the one that an operator would use."""
+    """The system of a scenario with separate hosts. It keeps the time, the merged events and the scenario's own actors.
+    Calls to any other actor go to the host that runs it. Every host has a front door, so calls to a front door go to
+    the host that an operator would use."""
 
     def __init__(self, seed: int, **options: Any) -> None:
         super().__init__(seed, **options)
@@ -197,7 +197,8 @@ class SimulatedHosts(Virtual):
                 host.engine.set_cut_off(stacks)
 
     def _find_cut_off_stacks(self, host: SimulatedHost) -> set[str]:
-        """Return the stacks with a service that only runs on hosts which this one has lost, and a third one reaches."""
+        """Return the stacks with a service that only runs on hosts that this host cannot reach, but that a third host
+        can."""
 
         def list_services(ids: Iterable[str]) -> set[tuple[str, str]]:
             replicas = [replica for id in ids for replica in self.network.hosts[id].engine.seen()]
@@ -212,7 +213,7 @@ class SimulatedHosts(Virtual):
     # -- finding hosts
 
     def find_host(self, node: str) -> SimulatedHost | None:
-        """Return the host of a node. Of several that have had its name, that is the newest."""
+        """Return the host of a node. If several hosts have had a node with this name, return the newest."""
         return next((host for host in reversed(self.hosts) if node in host.home.nodes), None)
 
     def find_path(self, source: str, target: str) -> Path | None:

@@ -1,4 +1,5 @@
-"""Which writes to the volumes of simulated hosts are gone. Replicas write all the time, so that is a duration."""
+"""Measures which writes to the volumes of simulated hosts are lost. Replicas write continuously, so a loss is measured
+as a duration."""
 
 from __future__ import annotations
 
@@ -16,8 +17,8 @@ _Uses = list[tuple[SimulatedHost, VolumeUse]]
 
 
 class LostData:
-    """A write is lost if replicas have continued without it, or if only hosts that are gone have it. Data on a host
-    that will return only waits."""
+    """Measures lost writes. A write is lost if replicas have continued without it, or if it only exists on hosts that
+    are gone. Data on a host that will return does not count as lost."""
 
     def __init__(
         self, hosts: Sequence[SimulatedHost], databases: DatabaseNetwork, remote: SimulatedRepositories

@@ -90,7 +90,7 @@ def _make_certificate(domain: str, now_s: float) -> CertificateRecord:
 
 
 class SimulatedHost:
-    """A machine that has power. Its `system` is None while its server does not run."""
+    """A simulated machine, which starts powered on. Its `system` is None while its server is not running."""
 
     def __init__(
         self,
@@ -127,7 +127,7 @@ class SimulatedHost:
         self._homes = find_homes(self._settings)
         self.system: Virtual | None = None
         self.frozen_system: Virtual | None = None
-        """Takes its place while the server is frozen."""
+        """Holds the server's system, instead of `system`, while the server is frozen."""
         self.starts = 0
         self.has_power = True
         self.is_shutting_down = False
@@ -135,7 +135,8 @@ class SimulatedHost:
         self.is_gone = False
         """Whether it is not expected to return, so that its data counts as lost."""
         self.isolations: list[Callable[[], bool]] = []
-        """For each fault that has cut it off from visitors, too: whether that still lasts."""
+        """One function for each fault that has also cut this host off from visitors. Each returns whether its fault
+        still lasts."""
 
     @property
     def is_isolated(self) -> bool:

@@ -36,7 +36,7 @@ class HostNetwork:
         self.cuts: dict[Path, None] = {}
         self.policies: dict[Path, LinkPolicy] = {}
         self._closed: dict[Path, None] = {}
-        """The connections of which the first host knows that they do not work."""
+        """The connections whose source host knows that they are broken."""
         self._checks: dict[Path, object] = {}
         """The pending check of each connection. A later one replaces it."""
         self._arrivals_ns: dict[Path, int] = {}
@@ -120,7 +120,8 @@ class HostNetwork:
                     self._check_later(path, LATENCY_S if is_announced and path not in self.cuts else delay_s)
 
     def open_connections(self, host: SimulatedHost) -> None:
-        """Let a server that starts dial the others, which find their former connections to it reset."""
+        """Make a starting server dial the other hosts. They find that their earlier connections to it have been
+        reset."""
         for other in self.hosts:
             if other != host.id:
                 self._closed[host.id, other] = None

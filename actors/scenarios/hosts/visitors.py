@@ -16,8 +16,8 @@ def is_service_served(hosts: SimulatedHosts, service: str, visited: list[Simulat
 
 
 def is_domain_served(hosts: SimulatedHosts, domain: str, visited: list[SimulatedHost]) -> bool:
-    """Check whether these hosts answer requests for a domain, which may have a path. If a host refuses connections,
-    as one does that is starting, browsers try another one."""
+    """Check whether these hosts answer requests for a domain, which may have a path. If a host refuses connections, for
+    example while it is starting, browsers try another host."""
     listening = [host for host in visited if host.web_server.is_running()]
     return bool(listening) and all(_answers_request(hosts, host, domain) for host in listening)
 

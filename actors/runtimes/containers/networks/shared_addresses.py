@@ -66,8 +66,8 @@ class NetworkPlace(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def services(self) -> IPv4Network:
         """The address range for services. It lies in the part of host 0, a number that no host has. In a user-specified
-        subnet, it is the part of the last possible host, or the upper half of that part if there are only two hosts'
-        parts."""
+        subnet, it is the part of the last possible host, or the upper half of that part if the subnet only has room for
+        two hosts."""
         if not self.given:
             return [*IPv4Network((self.subnet[0], 32 - HOST_BITS)).subnets()][1]
         last = 2 ** _bits_of_parts(self.subnet) - 2

@@ -1,8 +1,8 @@
 """Connects each network of an engine with the networks of the same name on other hosts.
 
-Each engine has a connector: a container with the program in `connector/`. It is in each network, as replicas are, joins
-all of them to the other hosts' networks, answers for names, and forwards the addresses of services to their replicas.
-It continues without this program.
+Each engine has a connector: a container with the program in `connector/`. The connector is attached to each network
+like a replica. It links these networks to those of the other hosts, resolves names, and forwards the addresses of
+services to their replicas. It keeps running when this program stops.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ than a grace period. They also show that the engine answers, so that `ContainerL
 _SOON_S = 1.0
 """The interval after a problem, which may be gone a moment later."""
 _RETURNS_S = 15.0
-"""The time that the connector of a host gets to be heard again, after the host itself was silent."""
+"""How long another host's connector gets to respond again, after that host was unreachable."""
 _WITHDRAWN_S = 0.25
 """The time that the connectors of all hosts get to take a replica out of service."""
 _RECREATE = ", in a project with `raftyard up --force-recreate`"
@@ -60,7 +60,8 @@ class SpanningNetworks:
         self._routing = Routing()
         self._routing_lock = Lock()
         self.is_second = False
-        """Whether another engine on its machine has the addresses of this host."""
+        """Whether this is the second engine on its machine, so that the first one already uses this host's
+        addresses."""
         self.api = api
         self._connector = ConnectorContainer(api, home, folder)
         self._older = OlderReplicas(api)
@@ -72,11 +73,11 @@ class SpanningNetworks:
         self._clusters: dict[str, str] = {}
         """The cluster of these replicas, by the number of their network."""
         self._network_ranks: dict[str, Mapping[str, str]] = {}
-        """The ranks of services that belong to `_replicas`, by the same numbers."""
+        """The service ranks that go with `_replicas`, by network number."""
         self._listed: set[str] | None = None
-        """The containers in the previous list. `health` says nothing about others yet."""
+        """The containers in the previous list. `health` has no information about newer containers yet."""
         self._known_rows: object = None
-        """A list that would yield the same replicas again."""
+        """The last container list, if processing it again would yield the same replicas."""
         self._withdrawn_s = 0.0
         """When a replica was last taken out of service."""
         self._engine_names = EngineNames()
@@ -89,9 +90,10 @@ class SpanningNetworks:
         """Called with the numbers of the other hosts that have healthy replicas, according to the connector."""
         self.faults = NetworkFaults()
         self._facts: object = None
-        """What the problems of unchanged containers depended on at the last look."""
+        """The inputs from which the containers' problems were last derived, to detect changes while the list stays the
+        same."""
         self._excused_s: dict[int, float] = {}
-        """Until when the silence of other hosts says nothing about firewalls, by their numbers."""
+        """For each host number, the time until which that host's silence is not blamed on a firewall."""
         self._again_s = 0.0
         self._is_asked = False
         """Whether any replica needs the connector to find names."""
@@ -99,7 +101,8 @@ class SpanningNetworks:
     def place_of(
         self, name: str, network: Network, known: Mapping[str, EngineNetwork]
     ) -> tuple[str, NetworkPlace | None]:
-        """See `NetworkPlaces.find`. In Podman, nobody but the connector would answer for names."""
+        """See `NetworkPlaces.find`. In Podman, the connector must be running, because nothing else would resolve
+        names."""
         agreed = self.addresses
         if self.api.is_podman and agreed is not None and agreed.is_ready():
             self._places.has_successors = False
@@ -113,11 +116,11 @@ class SpanningNetworks:
         return self._places.find(name, network, known, agreed)
 
     def is_shared(self, name: str, network: Network) -> bool:
-        """Check whether another stack may have this network, and it spans hosts for that one."""
+        """Check whether a network may be shared with another stack, and already spans hosts for that stack."""
         return is_exact(network) and self.addresses is not None and name in self.addresses.known()
 
     def options(self) -> dict[str, str]:
-        """Of the engine's networks."""
+        """Return the driver options for the engine's networks."""
         assert self.addresses is not None
         return {"com.docker.network.driver.mtu": str(self._mtu(self.addresses))}
 
@@ -128,7 +131,8 @@ class SpanningNetworks:
         return addresses.path_mtu() - added
 
     def join(self, name: str, place: NetworkPlace) -> None:
-        """Connect a network that exists, with all replicas of the one that it succeeds."""
+        """Connect an existing network to the other hosts. If it is a successor, also attach all replicas of its
+        predecessor."""
         with self._lock:
             self._joined[name] = place
             self._try_to_reach()
@@ -138,7 +142,8 @@ class SpanningNetworks:
             self._older.connect(original, name, with_names=name not in self._connector.ports)
 
     def resolvers(self, networks: Mapping[str, Network]) -> dict[str, str]:
-        """Return where replicas ask for names, for each of these networks in which the connector can answer."""
+        """Return the DNS server that replicas should use, for each of these networks in which the connector can
+        answer."""
         return {
             name: self._joined[name].connector
             for name, network in networks.items()
@@ -212,7 +217,7 @@ class SpanningNetworks:
             return has_news or self._facts != before
 
     def _follow_list(self, rows: Sequence[Mapping[str, Any]], addresses: SharedAddresses) -> bool:
-        """Returns whether the containers were examined again."""
+        """Update the connector for a list of containers. Returns whether the containers were examined again."""
         now_s = time.monotonic()
         is_due = now_s >= self._again_s
         needs_start = self._connector.needs_successor or (is_due and self._failure)
@@ -227,7 +232,7 @@ class SpanningNetworks:
         return False
 
     def _report_faults(self) -> None:
-        """Report what is broken. A connector that no replica uses is not missed."""
+        """Report what is broken. A broken connector only counts as a fault if a replica uses it."""
         connector = self._failure or (CONNECTOR_SILENT if self._connector.is_silent else "")
         self.faults.report(
             {
@@ -300,7 +305,7 @@ class SpanningNetworks:
         self._known_rows = rows if is_final else None
 
     def _set_replicas(self, replicas: Mapping[str, dict[str, Any]]) -> None:
-        """With their current health and ranks."""
+        """Store these replicas, with their current health and ranks added."""
         routing = self._routing
         known = routing.service_ranks
         self._network_ranks = {number: known[cluster] for number, cluster in self._clusters.items() if cluster in known}
@@ -315,13 +320,14 @@ class SpanningNetworks:
             self._withdrawn_s = time.monotonic()
 
     def follow(self, routing: Routing) -> None:
-        """Use this routing from the next `tell` or `withdraw` on, unless a later one has overtaken it."""
+        """Use this routing from the next `tell` or `withdraw` on, unless a newer routing has already arrived."""
         with self._routing_lock:
             if routing.decided_ns >= self._routing.decided_ns:
                 self._routing = routing
 
     def withdraw(self) -> None:
-        """Return when the replicas that are about to be stopped get no new connections any more."""
+        """Take the replicas that are about to be stopped out of service, and block until they get no new
+        connections."""
         wait_s = 0.0
         with self._lock, suppress(EngineAway, EngineFailure, OSError):
             if self._connector.ports and self._joined:
@@ -350,8 +356,8 @@ class SpanningNetworks:
         return any(self.faults.current or number in self._report.cut_off for number in numbers)
 
     def problems_of(self, row: Mapping[str, Any], stack: str) -> tuple[tuple[str, str], ...]:
-        """The networks of its stack that a container has joined, and why it only reaches replicas on this host there.
-        Empty if it reaches all."""
+        """List the stack's networks that a container has joined, each with the reason why it only reaches replicas on
+        this host there. The reason is empty if it reaches all replicas."""
         joined = sorted(row["NetworkSettings"]["Networks"])
         # Successors come after the networks that they replace.
         names = {original_name(name): name for name in joined if name.startswith(f"{stack}_")}
@@ -378,7 +384,8 @@ class SpanningNetworks:
     # -- the connector ---------------------------------------------------------------------------------------
 
     def _try_to_reach(self) -> None:
-        """If the connector cannot start, the networks work as on a single host until it can."""
+        """Try to start the connector and attach it to all networks. Until it can start, the networks work as on a
+        single host."""
         assert self.addresses is not None
         now_s = time.monotonic()
         is_needed = self.addresses.mode != "local" or self._is_asked or self._joined
@@ -494,8 +501,8 @@ def _asks_in_internal(engine: str) -> bool:
 
 
 def _blocked(hosts: Sequence[str], addresses: SharedAddresses, *, has_user_chain: bool) -> str:
-    """What to do if no packets arrive from these hosts. The engine forwards encrypted ones to the connector, except
-    those over IPv6, which arrive at a port of this machine."""
+    """Describe how to unblock the packets from these hosts. The engine forwards encrypted packets to the connector,
+    except over IPv6, where they arrive at a port of this machine."""
     forward = "DOCKER-USER" if has_user_chain else "FORWARD"
     chain, port = (forward, addresses.port) if addresses.mode == "encrypted" else ("INPUT", VXLAN_PORT)
     rules = {

@@ -26,7 +26,7 @@ SLOT_LABEL = f"{LABEL}slot-volume"
 
 
 def anonymous_mounts(wanted: DesiredReplica, declared: Iterable[str]) -> tuple[Mount, ...]:
-    """The anonymous volumes of a container, whose image declares those at `declared`."""
+    """Return a container's anonymous volumes. `declared` lists the paths that its image declares as volumes."""
     given = [mount for mount in wanted.spec.volumes if mount.type == "volume" and not mount.source]
     # Directories of secrets only contain what is written into them for each container.
     taken = {posixpath.normpath(path) for path in file_volumes(wanted.spec)}
@@ -36,7 +36,7 @@ def anonymous_mounts(wanted: DesiredReplica, declared: Iterable[str]) -> tuple[M
 
 
 class SlotVolumes:
-    """Creates these volumes, and finds the unused ones."""
+    """Creates the anonymous volumes of slots, and finds the unused ones."""
 
     def __init__(self, api: EngineApi, home: str) -> None:
         self._api = api
@@ -89,7 +89,7 @@ class SlotVolumes:
         return names
 
     def list_own(self) -> list[Mapping[str, object]]:
-        """List the anonymous volumes of this home."""
+        """List the anonymous volumes of this installation."""
         # Podman 4.3 returns what matches any of several filters, so this only uses one.
         with self._api.client() as client:
             found = client.volumes(filters={"label": [SLOT_LABEL]})["Volumes"] or []
@@ -97,7 +97,7 @@ class SlotVolumes:
         return [volume for volume in volumes_in_effect(found) if volume["Labels"].get(f"{LABEL}home") == self._home]
 
     def unused(self) -> tuple[SlotData, ...]:
-        """List the anonymous volumes of this home that no container has."""
+        """List this installation's anonymous volumes that no container mounts."""
         ours = self.list_own()
         with self._api.client() as client:
             rows = client.containers(all=True) if ours else ()
@@ -105,7 +105,7 @@ class SlotVolumes:
         return tuple([slot_of(volume) for volume in ours if volume["Name"] not in mounted])
 
     def remove(self, names: Iterable[str]) -> None:
-        """Remove these volumes. One that a container has got in the meantime stays."""
+        """Remove these volumes, except for any that a container has started to use in the meantime."""
         for name in names:
             try:
                 with self._api.client() as client:
@@ -125,7 +125,8 @@ def remove_slot_volumes(api: EngineApi, home: str) -> None:
 
 
 def name_here(labels: Mapping[str, str], name: str) -> str:
-    """The name that a volume with these labels has in their installation. Anonymous ones have another name in each."""
+    """Return a volume's name in the installation that its labels name. Anonymous volumes have a different name in each
+    installation."""
     if SLOT_LABEL not in labels:
         return name
     home, cluster, number = (labels[f"{LABEL}{part}"] for part in ("home", "cluster", "number"))

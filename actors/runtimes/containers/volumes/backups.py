@@ -1,6 +1,6 @@
 """Backs up volumes with the restic of this machine, in containers that have the volume.
 
-Other containers that use it can be paused meanwhile. If this program ends during that, its next start continues them.
+Other containers that use it can be paused meanwhile. If this program ends during that, its next start unpauses them.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ from ..labels import LABEL
 from .restic_container import DATA, ResticCommand, body_for
 
 _BACKUP = f"{LABEL}backup-of"
-"""The label of these containers, with the home to which they belong."""
+"""The label of backup containers. Its value is the ID of their installation."""
 _PAUSED = f"{LABEL}paused"
-"""The containers that may be paused as long as this one runs."""
+"""A label on a backup container. It lists the containers that may be paused while the backup runs."""
 
 
 class VolumeBackups:
@@ -43,7 +43,8 @@ class VolumeBackups:
         self._helpers = HelperContainers(api, _BACKUP, home)
 
     def clear(self) -> None:
-        """End what an earlier start of this program has left, and continue the containers that it had paused."""
+        """Remove the backup containers left by an earlier run of this program, and unpause the containers that it had
+        paused."""
         for labels in self._helpers.clear(even_in_use=True):
             self.pauses.unpause(labels.get(_PAUSED, "").split())
 
@@ -87,7 +88,8 @@ class VolumeBackups:
         jobs.prepare(_ReplicaCommand(self._api, mine[0], task.settings.before), task)
 
     def _save_redis(self, task: BackupTask) -> None:
-        """The backup is made even if this fails, because the files have older data."""
+        """Ask the volume's Redis servers to save their data. The backup proceeds even if this fails, because the files
+        still have older data."""
         for server in task.redis:
             for row in _users(self._api, task.volume):
                 if row["Labels"].get(f"{LABEL}service") != server.service:

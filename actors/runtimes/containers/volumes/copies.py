@@ -1,5 +1,5 @@
-"""Copies the data of volumes: a program of this machine reads or writes it in a container, as a user of this machine
-need not be able to."""
+"""Copies the data of volumes. A program of this machine reads or writes the data in a container, because the server's
+user may lack the permissions."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ from .anonymous import name_here
 from .directories import JOURNAL
 
 _PROGRAM = "raftyard.copy"
-"""On these containers, with the ID of their installation."""
+"""The label of copy containers. Its value is the ID of their installation."""
 _COPY = f"{LABEL}copy"
-"""On volumes that were received, with the job that did so."""
+"""A label on received volumes. It identifies the job that received them."""
 _CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "MKNOD", "SETFCAP")
-"""For files of all users, with all of their attributes."""
+"""The capabilities needed to copy the files of all users, with all of their attributes."""
 _START_S, _POLL_S = 60.0, 0.5
 
 
@@ -127,7 +127,7 @@ class VolumePrograms:
             raise
 
     def _start_there(self, role: Role, data: str) -> MirrorProgram:
-        """The engine runs on another machine."""
+        """Start the copy program for an engine on another machine."""
         id = self._create(attached_program.command(role, "/data"), data, OpenStdin=True, StdinOnce=True)
         try:
             with self._api.client() as client:
@@ -166,7 +166,7 @@ class VolumePrograms:
 
 
 def check_is_own_data(name: str, options: Mapping[str, str], driver: str = "local") -> None:
-    """Raises EngineRefused for a volume that only mounts something else. With the same options, another engine would
+    """Raise EngineRefused for a volume that only mounts external storage. With the same options, another engine would
     mount the same drive, or whatever its machine has at that path."""
     device = options.get("device", "")
     if driver == "local" and not device:

@@ -1,5 +1,5 @@
 """The directories of this machine in which containers have their data. Raftyard's own user often cannot read them, so
-helper containers do."""
+helper containers access them."""
 
 from __future__ import annotations
 

@@ -23,7 +23,8 @@ _FILES = "/.raftyard-files"
 
 
 class VolumePreparation:
-    """The engine does the writing, so this works for every user of the server, and on other machines."""
+    """Prepares the contents of volumes. The engine does the writing, so this works whichever user runs the server, and
+    on other machines."""
 
     def __init__(self, api: EngineApi, home: str) -> None:
         self._api = api

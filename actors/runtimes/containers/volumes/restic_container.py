@@ -24,7 +24,7 @@ _CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID",
 _PATH = "/opt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 _EVERYWHERE = ("/etc/passwd", "/etc/ssl")
 _OF_DISTRIBUTIONS = ("/etc/pki", "/etc/ca-certificates", "/var/lib/ca-certificates", "/etc/crypto-policies")
-"""The links in /etc/ssl and /etc/ssh lead there."""
+"""Directories that the symbolic links in /etc/ssl and /etc/ssh point to."""
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy")
 _CERTIFICATES = ("SSL_CERT_FILE", "SSL_CERT_DIR", "RESTIC_CACERT")
 _STOP_S = 3.0
@@ -57,7 +57,7 @@ def body_for(task: BackupTask, labels: Mapping[str, str], *, is_remote: bool) ->
 
 
 def _for_network(task: BackupTask, variables: dict[str, str], *, is_remote: bool) -> list[str]:
-    """The mounts for a repository elsewhere. Adds to `variables`."""
+    """Return the mounts needed to reach a remote repository, and add the related settings to `variables`."""
     files = [*_EVERYWHERE, *(("/etc/ssh",) if task.settings.is_sftp else ())]
     if not is_remote:
         variables |= {name: os.environ[name] for name in (*_PROXIES, *_CERTIFICATES) if os.environ.get(name)}
@@ -84,7 +84,8 @@ class ResticCommand(BackgroundCommand):
 
     @property
     def errors(self) -> str:
-        """Users know a repository in a directory by its path on the machine."""
+        """The error output, with the repository's path in the container replaced by its path on the machine, which
+        users know."""
         return super().errors.replace(REPOSITORY, self._folder) if self._folder else super().errors
 
     def stop(self) -> str:

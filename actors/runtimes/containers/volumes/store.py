@@ -86,7 +86,8 @@ class ContainerVolumes:
             return self.backups.run(task)
 
     def _is_empty(self, cluster: str, anonymous: AnonymousPath) -> bool:
-        """An anonymous volume that is not on this engine may have data on another one."""
+        """Check whether the anonymous volumes at a path are empty. If there are none on this engine, return False,
+        because another engine may have the data."""
         names = self.slots.at_path(cluster, anonymous.service, anonymous.path)
         return bool(names) and self.backups.are_empty(names)
 

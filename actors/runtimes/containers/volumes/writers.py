@@ -41,8 +41,8 @@ def container_writers(
 
 
 def _inspect_writer(api: EngineApi, writer: VolumeWriter) -> VolumeWriter:
-    """Add what the list lacks about another program's container: its variables, and the name of an image whose tag
-    has moved on. If the engine cannot tell, the list has to do."""
+    """Add what the list lacks about another program's container: its variables, and the name of an image whose tag has
+    moved on. If the inspection fails, return the writer unchanged."""
     try:
         with api.client() as client:
             config = client.inspect_briefly(writer.name)["Config"]
