@@ -27,8 +27,8 @@ def network_problems(engines: Sequence[tuple[str, Mapping[str, str]]]) -> Iterat
 
 
 def _blames_only(quiet: Collection[str], why: str) -> bool:
-    """Whether the reason is that nothing arrives from hosts that send nothing: they have no replica in the network, or
-    a problem of their own."""
+    """Check whether the reason `why` only says that no packets arrive from `quiet` hosts. Those send nothing anyway,
+    because they have no replica in the network, or have a problem of their own."""
     blamed = decode(why, PacketsBlocked)
     return blamed is not None and all(host in quiet for host in blamed.hosts)
 

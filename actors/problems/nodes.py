@@ -41,7 +41,8 @@ def node_problems(state: ClusterState, without_engine: Collection[str], activity
 
 
 def problem_of_broken_engine(state: ClusterState, nodes: Mapping[str, EngineOutage], address: str) -> ProblemView:
-    """Describe the engine that these broken nodes share. Changes go around it, so it does not make them fail."""
+    """Describe the engine that these broken nodes share. Deployments use other nodes instead, so this problem does not
+    make them fail."""
     answers = [
         None if task in outage.unknown else task in outage.answering
         for node, outage in nodes.items()

@@ -1,4 +1,4 @@
-"""Finds when problems begin and end, for the history. A problem that passes within seconds does neither."""
+"""Detects when problems begin and end, for the history. A problem that passes within seconds is not recorded."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from .lasting import is_partial
 BEGINS_AFTER_S = 4.0
 ENDS_AFTER_S = 9.0
 _IGNORED = ("plain-http", "no-leader", "links-cut")
-"""The first is about the server that was asked. The others have events of their own."""
+"""The kinds of problems that are not recorded. `plain-http` only concerns the server that was asked, and the others
+have events of their own."""
 
 
 class ProblemPeriods:

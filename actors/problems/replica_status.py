@@ -23,7 +23,7 @@ _ENDS = {
 
 
 def with_status(replica: ReplicaView, seen: Mapping[str, Any]) -> ReplicaView:
-    """Complete the leader's row with what the engine has `seen` of its task, which is newer."""
+    """Complete the leader's view of a replica with `seen`, the engine's more recent information about its task."""
     row, end = replica.copy(), replica.get("last_end")
     for field in ("runtime", "address", "usage", "health"):
         if field in seen:
@@ -80,7 +80,8 @@ def _describe_end(end: ReplicaEnd) -> str:
 
 
 def _find_cause(end: ReplicaEnd) -> str:
-    """Select the line that says more than the status. A reason has the event, and then an excerpt."""
+    """Select the line of an end's reason that adds most to the status. A reason consists of a line about the event,
+    followed by an excerpt of the output."""
     if (kill := read_kill(end["reason"])) is not None:
         return str(kill)
     if problem := read_unhealthy(end["reason"]):

@@ -1,4 +1,4 @@
-"""Finds the data that has one writer, and would get more by a deployment or by scaling."""
+"""Finds data that has a single writer, and that a deployment or scaling would give more writers."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ Specs = Mapping[str, ServiceSpec]
 
 
 def list_second_writers(stack: str, before: Specs, after: Specs) -> Iterator[Danger]:
-    """Compare the services of a stack before and after a change. A service without replicas still has its data."""
+    """List the volumes that a change to a stack gives a second writer. A service without replicas still counts as
+    having its data."""
     earlier = _count_writers(stack, before)
     for volume, writers in _count_writers(stack, after).items():
         if volume not in earlier or earlier[volume].total() > 1 or writers.total() <= 1:
@@ -37,7 +38,8 @@ def list_second_writers(stack: str, before: Specs, after: Specs) -> Iterator[Dan
 
 
 def _count_writers(stack: str, specs: Specs) -> dict[str, Counter[str]]:
-    """Count the replicas that write to each volume, by service. Jobs only visit, and standbys have their own data."""
+    """Count the replicas that write to each volume, by service. Jobs are left out because they only run briefly, and
+    databases with standbys because each member has its own data."""
     writers: dict[str, Counter[str]] = defaultdict(Counter)
     for name, spec in specs.items():
         if spec.is_job or spec.standbys:

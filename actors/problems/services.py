@@ -1,5 +1,7 @@
-"""Finds the problem of each service in what the cluster has agreed on. A service has at most one here: the first that
-applies explains the others."""
+"""Finds the problem of each service in the replicated state.
+
+At most one problem is reported for each service: the first that applies, because it explains the others.
+"""
 
 from __future__ import annotations
 
@@ -60,8 +62,8 @@ POOL_WAIT_S = 30
 
 
 class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
-    """What the problems of a service follow from. `pending` replicas are on no node, and `obstacle` says why, unless
-    this passes by itself."""
+    """The facts from which the problem of a service is determined. `pending` replicas are not placed on any node, and
+    `obstacle` says why, unless the cause will pass by itself."""
 
     name: str
     replicas: int
@@ -97,7 +99,7 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     has_own_network: bool = False
     """Whether its replicas are containers that share their network with nothing else."""
     runs_once: bool = False
-    """Whether its replicas are not to be restarted, although it is no job that others may wait for."""
+    """Whether its replicas are never restarted, although the service is not a job that others may wait for."""
     notice: Cause | None = None
     """What a node reports about one of its replicas."""
     loop: Loop | None = None
@@ -239,11 +241,12 @@ def _refusal(service: ServiceFacts) -> NotAllowed | None:
 
 _DNS_PORT = 53
 LONG = 200
-"""Longer first lines are divided at their first colon."""
+"""The first line of a reason is split at its first colon if it is longer than this."""
 
 
 def _taken_port(service: ServiceFacts) -> Found:
-    """The engine counts a port that it cannot publish as an exit, but the program has never run."""
+    """Report a service that cannot start because another program uses its port. The engine counts this as an exit,
+    although the service's program has never run."""
     if service.exit is None:
         return None
     cause = decode(service.exit.reason.strip().partition("\n")[0], NotStarted)
@@ -381,7 +384,8 @@ def _overdue(service: ServiceFacts) -> Found:
 
 
 def _habit(service: ServiceFacts) -> Found:
-    """What somebody has done with Docker's own commands."""
+    """Report a problem that somebody has caused with Docker's own commands: a second writer, a container run by
+    Compose, or stopped replicas."""
     match service.notice:
         case SecondWriter(writer=writer, volume=volume):
             return problem("second-writer", service=service.name, container=writer, volume=volume)
@@ -395,7 +399,8 @@ def _habit(service: ServiceFacts) -> Found:
 
 
 def _waits_for_node(data: DataProblem, other: str) -> str:
-    """A host that is away usually returns with its data, so what discards data comes last."""
+    """Advise on data whose host is unreachable. Such a host usually returns with its data, so the command that discards
+    data is mentioned last."""
     volume = quote(data.volume)
     command = f"restore {volume} --to {other}" if data.has_backups else f"use {volume} {other}"
     return (
@@ -468,7 +473,8 @@ FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _rolled_back,
     _image,
 )
-"""The first that finds something explains the others."""
+"""The functions that look for a service's problem, in order. The first problem found is reported, because it explains
+the others."""
 
 
 def problem_of(service: ServiceFacts) -> Found:
@@ -489,7 +495,8 @@ _LOCALHOST = "In a container, localhost is the container itself; reach another s
 
 
 def _has_called_itself(service: ServiceFacts, output: str) -> bool:
-    """Check whether a container has exited after it looked for another one on localhost, as a health check may."""
+    """Check whether a container has exited after it tried to reach another service on localhost, which a health check
+    may also do."""
     has_exited = service.exit is not None and service.exit.code is not None
     return has_exited and service.has_own_network and is_localhost_refused(output)
 
@@ -544,7 +551,8 @@ def _list_hanging_runs(state: ClusterState, now_ms: int) -> Iterator[ProblemView
 
 
 def still_simulated(services: Iterable[ServiceRecord]) -> Iterator[ProblemView]:
-    """The services that stay simulated although others run for real. Always one problem, with one command for all."""
+    """Report the services that are still simulated although others run for real. They all share one problem, with one
+    command that fixes them."""
     names = tuple([record.name for record in services if record.is_from_simulation])
     if names:
         are, them = ("is", "it") if len(names) == 1 else ("are", "them")
@@ -625,7 +633,7 @@ def _with_versions(facts: ServiceFacts, state: ClusterState, record: ServiceReco
 
 
 def _with_delay(facts: ServiceFacts, state: ClusterState, delay: Delay | None, now_ms: int) -> ServiceFacts:
-    """What its replicas wait for, although all are placed."""
+    """Add to the facts what the service's replicas are waiting for, although all of them are placed."""
     match delay:
         case Noticed(notice=WaitsForPort()):
             return facts
@@ -649,7 +657,7 @@ def _blocking_node(state: ClusterState, record: ServiceRecord) -> str:
 
 
 def _with_ends(facts: ServiceFacts, state: ClusterState, record: ServiceRecord, now_ms: int) -> ServiceFacts:
-    """How its replicas have ended, if any has."""
+    """Add to the facts how the service's replicas have ended, if any have."""
     newest = state.history(record.name, 1)
     if not newest:
         return facts
@@ -687,7 +695,7 @@ def _is_missing(record: ServiceRecord, replicas: Tasks, slot: int) -> bool:
 
 
 def _worst_loop(state: ClusterState, record: ServiceRecord, replicas: Tasks, now_ms: int) -> Loop | None:
-    """Among the slots that have a replica or wait for their restart."""
+    """Find the worst crash loop among the slots that have a replica or are waiting for a restart."""
     # Replicas that could not be started have not crashed, and an engine that stopped is not their fault.
     others = TaskState.REJECTED, TaskState.SHUTDOWN
     ran = [past for past in state.repeated_ends(record.name, ENDS) if past.state not in others]

@@ -15,7 +15,8 @@ from .kinds import problem
 
 
 def standby_problems(database: Condition, *, has_clients: bool = False) -> Iterator[ProblemView]:
-    """The worst first. has_clients: it has published ports."""
+    """Yield the problems of a database with standbys, the worst first. `has_clients` says whether it has published
+    ports."""
     if not database.is_known:
         return
     if not database.is_served and (found := _no_primary(database)) is not None:

@@ -24,8 +24,9 @@ class StorageFailure(NamedTuple):
 
 
 def with_storage_problems(problems: Sequence[ProblemView], failures: Iterable[StorageFailure]) -> list[ProblemView]:
-    """To the leader, these nodes are merely silent. So their failures replace what it says about them, and its advice
-    for services that wait for their data. The probe of a disk knows better than a node why it takes no writes."""
+    """Add the storage failures of nodes to a list of problems. To the leader, these nodes are merely silent, so the
+    failures replace its problems about them, and its advice for services that wait for their data. If the disk probe
+    has also reported a fault, that is preferred, because it knows better than a node why writes fail."""
     probed = {node: view for view in problems if view["kind"] == "disk-failing" for node in view.get("nodes", ())}
     failed = {failure.node: _problem(failure, probed.get(failure.node)) for failure in failures}
     found = [*{view["sentence"]: view for view in failed.values()}.values()]

@@ -14,8 +14,9 @@ MAX_WARNING_MS = 14 * _DAY_MS
 
 
 def token_problems(tokens: Iterable[TokenRecord], wall_ms: int) -> Iterator[ProblemView]:
-    """Report tokens during the last third of their lifetime, at most for two weeks, and for as long after their end.
-    Tokens for a day or less are meant to expire, so they alarm nobody."""
+    """Report tokens that expire soon or have just expired. A token is reported during the last third of its lifetime,
+    but at most for two weeks, and for just as long after it has expired. Tokens that are valid for a day or less are
+    meant to expire, so they only cause a notice."""
     for token in tokens:
         lifetime_ms, left_ms = token.expires_ms - token.created_ms, token.expires_ms - wall_ms
         if token.expires_ms and abs(left_ms) <= min(lifetime_ms // 3, MAX_WARNING_MS):

@@ -18,8 +18,8 @@ _SHOWN = ("kind", "severity", "cluster", "name", "reason", "output", "command")
 
 
 def told_problem(subject: str, problem: ProblemView, cleaned: Callable[[str], str]) -> ToldProblem:
-    """A problem for notifications. `cleaned` removes secrets from a text. It gets them complete, because the end of a
-    secret is harder to recognize."""
+    """Convert a problem to the form that notifications use. `cleaned` removes secrets from a text. It is applied before
+    texts are shortened, because a truncated secret is harder to recognize."""
     cluster, _, name = f"{subject}//".split("/", 3)[:3]
     return ToldProblem(
         subject=subject,

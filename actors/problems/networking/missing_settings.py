@@ -1,4 +1,5 @@
-"""Finds the lines that a file lacks to give the same ports, domains and kind of network on a new server."""
+"""Finds the settings that a Compose file would need to get the same ports, domains and kind of network on a new
+server."""
 
 from __future__ import annotations
 
@@ -79,7 +80,8 @@ def _would_be_guessed(name: str, spec: ServiceSpec) -> bool:
 
 
 def _state_reading(name: str, spec: ServiceSpec, stated: StatedNetworking, *, is_dockers: bool) -> Settings:
-    """State the bridge and the domains, where the new server would read the file differently."""
+    """Write explicit `network_mode` and `domains` settings if a new server would otherwise read the file
+    differently."""
     settings: Settings = {}
     if name in stated.bridged and (spec.network_mode == "bridge") != is_dockers:
         settings["network_mode"] = spec.network_mode
@@ -89,7 +91,8 @@ def _state_reading(name: str, spec: ServiceSpec, stated: StatedNetworking, *, is
 
 
 def _state_open_ports(spec: ServiceSpec, stack: str, published_at: str) -> Settings:
-    """State the ports that the proxy opened before it obeyed the limits of networks."""
+    """Write explicit settings for the ports that the proxy opened before it began to obey the limits of networks, so
+    that they stay open."""
     ports = list_own_ports(spec)
     if not has_limited_ports(spec, stack) or all(port.mode == "host" for port in ports):
         return {}

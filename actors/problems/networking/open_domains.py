@@ -34,7 +34,8 @@ def open_domain_problems(services: Iterable[ServiceRecord]) -> Iterator[ProblemV
 
 @lru_cache(1024)
 def _open_in(stack: tuple[_Service, ...]) -> list[tuple[str, list[str], str]]:
-    """(service, its open domains, one of the missing guards). The leader asks again and again."""
+    """List each service of a stack that has open domains, with those domains and one of the missing guards. The result
+    is cached, because the leader asks repeatedly."""
     routers = routers_by_service({name: dict(labels) for name, labels, _ in stack})
     found = []
     for name, _, domains in stack:

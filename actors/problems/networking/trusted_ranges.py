@@ -10,7 +10,7 @@ from ipaddress import IPv4Network
 from ...state.specs.service import ServiceSpec
 
 MAX_RANGES = 100
-"""The limit for one text."""
+"""The maximum number of ranges that are read from one text."""
 _RANGE = re.compile(r"(?<![\d.])(?:10|172|192)(?:\.\d{1,3}){3}/\d{1,2}(?!\d)", re.ASCII)
 _COMMENT = re.compile(r"^[ \t]*[#;].*", re.MULTILINE)
 

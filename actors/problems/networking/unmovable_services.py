@@ -12,7 +12,8 @@ MAX_NAMED = 30
 
 
 def unmovable_problems(services: Iterable[tuple[str, ServiceSpec]]) -> list[ProblemView]:
-    """Return one notice for all of them, or none. Only call it in a cluster with several hosts."""
+    """Return a list with a single notice about all unmovable services, or an empty list. Only call this in a cluster
+    with several hosts."""
     names = [name for name, spec in services if has_docker_networks(spec) and not is_temporary(spec)]
     more = f" and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else ""
     return [problem("docker-networks", services=", ".join(names[:MAX_NAMED]) + more)] if names else []

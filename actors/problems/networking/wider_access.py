@@ -47,7 +47,8 @@ class AccessComparison:
                     yield Danger(kind=kind, service=name, sentence=sentence)
 
     def list_new_ports(self) -> Iterator[Danger]:
-        """List the ports that open to other machines, and that no service has now. Only a rollback does so unasked."""
+        """List the ports that open to other machines, and that no service has now. Only a rollback can open such a port
+        without the user asking for it."""
         for name, spec in self._after.items():
             old = self._before.get(name)
             # Without a fixed number, a port can only be recognised by its service and its target.
@@ -106,7 +107,8 @@ class AccessComparison:
 
     @cached_property
     def _earlier_ports(self) -> dict[tuple[int, str], list[tuple[str, str]]]:
-        """The modes and addresses that each fixed port has had, whichever service had it: that may be renamed."""
+        """The modes and addresses of each fixed port before the change, regardless of its service, because the service
+        may be renamed."""
         ports: dict[tuple[int, str], list[tuple[str, str]]] = {}
         for spec in self._before.values():
             for port in spec.ports:
@@ -118,7 +120,8 @@ class AccessComparison:
         return port.host_ip or (find_binding(spec, self._stack) if port.mode == "host" else "")
 
     def _compare_visitors(self, name: str, spec: ServiceSpec, old: ServiceSpec | None) -> Iterator[Effect]:
-        """Behind a domain or a proxied port, visitors have the address of the network's gateway."""
+        """Report a new domain or proxied port whose visitors the stack would trust. Such visitors have the address of
+        the network's gateway."""
         entrances = _list_entrances(spec)
         if old is not None and has_docker_networks(old) == has_docker_networks(spec):
             known = set(_list_entrances(old))
@@ -130,7 +133,8 @@ class AccessComparison:
             yield "visitors-trusted", f"{arrive}, and {trust}, so it may let everyone in."
 
     def _find_trust(self, name: str, spec: ServiceSpec) -> str:
-        """Say who trusts a gateway of this service. Its own settings come first, but it may pass the address on."""
+        """Say which service trusts the address of this service's gateway, and in which setting. The service's own
+        settings are checked first, but others count too, because it may pass the address on to them."""
         usual = _DOCKER_RANGE if has_docker_networks(spec) or spec.network_mode == "bridge" else self._our_range
         possible: list[IPv4Network] = []
         for network in spec.networks.values() or [Network()]:
@@ -146,7 +150,7 @@ class AccessComparison:
 
     @cached_property
     def _trusted(self) -> dict[IPv4Network, dict[str, str]]:
-        """Where services name each range."""
+        """For each address range, the services that mention it, and where."""
         texts = [(name, place, text) for name, spec in self._after.items() for place, text in list_settings(spec)]
         texts += [(f"{self._stack}_{name}", path, text) for name, path, text in self._mounted]
         places: dict[IPv4Network, dict[str, str]] = {}
@@ -157,7 +161,8 @@ class AccessComparison:
 
 
 def list_edited_networks(stack: str, before: Specs, after: Specs) -> Iterator[Danger]:
-    """An engine cannot change a network, and only creates it again once all containers have left it."""
+    """List the networks whose settings have changed in the file. An engine cannot change a network, and only recreates
+    it once all containers have left it."""
     old = _list_networks(stack, before)
     for name, network in _list_networks(stack, after).items():
         if old.get(name, network) != network:

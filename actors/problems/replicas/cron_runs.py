@@ -1,4 +1,4 @@
-"""Recognises a run of a cron service that hangs. Without a time limit, it would end its schedule unnoticed."""
+"""Recognises a run of a cron service that hangs. Without a time limit, it would block all later runs unnoticed."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from ..words import counted, span
 
 MIN_AGE_S = 60
 OUTLASTS = 3
-"""How many times as long as the longest of its predecessors a run may take."""
+"""A run counts as hanging once it has taken this many times as long as the longest earlier run."""
 FIRST_SKIPS = 2
-"""A run without predecessors is judged by its schedule alone."""
+"""Without earlier runs to compare with, a run counts as hanging once it has caused this many runs to be skipped."""
 
 
 def find_hanging_run(service: str, cron: CronStatus, now_ms: int) -> ProblemView | None:

@@ -14,14 +14,15 @@ from ..words import counted, span
 
 KILL_SHOWN_S = 600
 MAX_SHOWN_S = 3_600
-"""Repeated kills are shown for twice the time between the last two, between these limits."""
+"""Repeated kills are shown for twice the time between the last two, but at least for KILL_SHOWN_S and at most for this
+long."""
 RELATED_S = 2 * 86_400
 """Kills within this time count as repeated, even if they only hit a nightly job."""
 
 
 def list_kills(state: ClusterState, now_ms: int, explained: Collection[str]) -> Iterator[ProblemView]:
-    """Report kills for lack of memory. A single kill is only a notice. So are several if the service is among the
-    `explained`, whose errors say more."""
+    """Report kills for lack of memory. A single kill is only a notice. Repeated kills are also only a notice for the
+    services in `explained`, which already have a more informative error."""
     for service in state.service_table():
         repeated = None if service.name in explained else _find_repeated_kills(service, now_ms)
         if found := repeated or _find_last_kill(state, service, now_ms):

@@ -25,7 +25,7 @@ tell each other about these replicas, in a network of their own.
 #   handover.py            carries them over to the next connector
 #   resets.py              ends the connections to replicas that are gone
 #   waiting_clients.py     connects the clients that wait for a primary as soon as there is one
-#   names.py               the addresses to which names lead
+#   names.py               the addresses that names resolve to
 #   dns.py                 requests and responses of DNS
 #   resolvers.py           whether the resolvers for all other names answer
 #   forwarding.py          whether the machine forwards the packets of containers

@@ -28,11 +28,11 @@ from .wireguard import KEY_VARIABLE, WireGuard
 _AGAIN_S = 1.0
 """The time between attempts after a failure."""
 _FIRST_REPORTS_S = 3.0
-"""How long a new connector waits for the other hosts before it says that nobody has a name."""
+"""How long a new connector waits for reports from other hosts before it treats a name as unknown."""
 _CHECK_RULES_S = 8.0
 """The time between checks of its own firewall rules, and of the machine's."""
 _STUCK_S = 5.0
-"""The main loop turns every second or two. After this time without a turn, the connector does not work."""
+"""The main loop runs every second or two. If it has not run for this long, the connector counts as not working."""
 
 
 class Connector:
@@ -147,7 +147,7 @@ class Connector:
 
     def _balance(self, wanted: dict[str, Any], found: list[Member], others: Addresses, *, knows_all: bool) -> None:
         """Give the services their addresses, and forward these to replicas. The name of a service that gets no address
-        leads directly to its replicas."""
+        resolves directly to its replicas."""
         try:
             self._balancer.serve(wanted["networks"].values(), found, others, knows_all=knows_all)
         except OSError as error:

@@ -35,13 +35,15 @@ add rule ip raftyard untracked iifname "net*" notrack
 add rule ip raftyard unserved iifname "{OWN}*" ct state invalid drop
 add rule ip raftyard destination tcp flags & (syn | ack) != syn accept
 """
-"""Bridges only pass packets on, so these are not tracked. Invalid packets are not translated, and the kernel would
-answer them with a reset. That reset is only wanted for connections that the kernel has forgotten."""
+"""The nftables chains and their fixed rules. Packets on bridges are only passed on, so they are not tracked. Invalid
+packets are dropped, because they are not translated and the kernel would answer them with a reset. That reset is only
+wanted for connections that the kernel has forgotten."""
 
 
 class Targets(NamedTuple):
-    """The addresses of a service's replicas. `chosen` get new connections, `fit` also keep their UDP clients, and
-    `alive` their TCP connections. `lacks_primary`: the service has standbys, but no primary that answers."""
+    """The addresses of a service's replicas. The `chosen` replicas get new connections, the `fit` ones keep their UDP
+    clients, and the `alive` ones keep their TCP connections. `lacks_primary` means that the service has standbys, but
+    no primary that answers."""
 
     chosen: list[str]
     fit: list[str]
@@ -73,7 +75,8 @@ class Balancer:
         return min(self._holds_until_s, self._resets.next_s)
 
     def check_rules(self) -> bool:
-        """Return whether nobody else has changed the firewall. Otherwise, the next `serve` writes all rules again."""
+        """Return True unless another program has changed the firewall. If one has, the next `serve` writes all rules
+        again."""
         if self._rules and _read_generation() != self._generation:
             self._rules = ""
             return False

@@ -27,7 +27,7 @@ _OPEN_S, _CLOSING_S = 432_000, 120
 
 
 class Flow(NamedTuple):
-    """A connection to the address of a `service`, which leads to a `replica`. `key` identifies it in the kernel.
+    """A connection to the address of a `service`, which is forwarded to a `replica`. `key` identifies it in the kernel.
     `state` is its TCP state, or None for other protocols. `reply` has the addresses and ports of the answers."""
 
     service: str

@@ -54,7 +54,7 @@ def _numbers(wanted: dict[str, Any]) -> list[int]:
 
 
 class _Peer(NamedTuple):
-    """What a VXLAN reaches: an address with its hardware address, on a host."""
+    """A destination that a VXLAN reaches: an IP address, its hardware address, and the host that has them."""
 
     address: str
     mac: str
@@ -165,10 +165,10 @@ def _hosts(wanted: dict[str, Any]) -> dict[str, str]:
 
 
 def _keep_way_out() -> None:
-    """Make sure that the default route leads through the connector's own network. Podman gives each new port a default
+    """Make sure that the default route goes through the connector's own network. Podman gives each new port a default
     route, which is used until the port is in its bridge. Other hosts would keep answering to that port, through which
     wireguard-go can then send nothing. These routes have a metric (from netavark 1.3 on), so one without a metric takes
-    precedence. Docker has a single one without, and moves it itself."""
+    precedence. Docker has a single default route, without a metric, and moves it by itself."""
     for route in json.loads(run("ip", "-json", "route", "show", "default")):
         if route.get("dev") == _WAY_OUT and route.get("metric"):
             ip(f"route replace default via {route['gateway']} dev {_WAY_OUT}")

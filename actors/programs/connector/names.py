@@ -1,4 +1,4 @@
-"""The addresses to which names lead, for the replica that asks."""
+"""Resolves names to addresses, from the point of view of the replica that asks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ _TASKS = "tasks."
 _PARTS = re.compile(r"(tasks\.)?(.*?)(-\d+)?", re.DOTALL)
 """Extracts the name of a service from `tasks.web`, which means all its replicas, or from `web-1`, which means one."""
 _NEW_S = 2.0
-"""How long requests wait for replicas: for the one that asks, and for the successor of the last one with the name."""
+"""How long a request waits for the asking replica to become known, or for a successor to the last replica that had the
+name."""
 _REPLACED_S = 10.0
 """After this time without any replica, a service's name is treated like any unknown name."""
 _PATIENCE_S = 4.0
@@ -118,7 +119,8 @@ class Names:
         return None
 
     def _of_services(self, found: list[Member], asking: _Client) -> list[str]:
-        """Return the addresses to which the name of these replicas leads. Several services can have the same alias."""
+        """Return the addresses that the name of these replicas resolves to. Several services can have the same
+        alias."""
         wanted = usable(found)
         # The only replica of a service may want to listen at its name, which it cannot do at the service's address.
         if all(member.address in asking.addresses and not member.is_standby for member in wanted or found):

@@ -145,8 +145,8 @@ class Others:
         ]
 
     def out_of_reach(self, broken: Collection[str]) -> list[Replica]:
-        """Return the last known replicas of the hosts with a `broken` path to this one, if a third one hears them.
-        Older versions do not say whom they hear."""
+        """Return the last known replicas of the `broken` hosts, which cannot exchange packets with this host, provided
+        that a third host still hears from them. Older versions do not report which hosts they hear from."""
         if not broken:
             return []
         told = {str(report.told["host"]): report.told for report in self._reports.copy().values()}

@@ -1,4 +1,4 @@
-"""Asks a connector whether it does its work, with a DNS request that it only answers while its main loop turns.
+"""Asks a connector whether it does its work, with a DNS request that it only answers while its main loop is running.
 
 `python -m connector.pulse` asks from inside its container, and prints `answers`, or else `busy` or `idle`.
 """

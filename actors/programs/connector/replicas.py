@@ -3,7 +3,7 @@
 A replica is a mapping:
     at         by the number of each of its networks: its address, its hardware address, and the names of its service
     own        the names that only this replica has
-    direct     whether the names of its service lead to the addresses of replicas, and not to one of the service
+    direct     whether the names of its service resolve to the addresses of replicas, not to a service address
     healthy    whether it should get traffic. None: only if there is no other, because no check has passed yet
     silent     whether it is paused, or it or its host has stopped answering
     cut_off    whether its host cannot reach a service in one of its networks, while a third host can
@@ -11,7 +11,7 @@ A replica is a mapping:
                data was never replaced. Raftyard only writes a member's rank, or None if it does not know
     ranks      only on the connector itself: the ranks of services that its host knows, by network and name
     id         of its container, if it is a member
-    links      names that mean another one for this replica
+    links      names that are aliases of other names, for this replica only
     dns        its own DNS servers
     internal   whether all its networks are internal, so that its requests must not leave them
 

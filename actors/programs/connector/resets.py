@@ -1,7 +1,7 @@
 """Resets TCP connections in several attempts, because a client that misses the only one would wait forever.
 
 Linux answers an unexpected SYN only once in 0.5 s for each connection (`tcp_invalid_ratelimit`), and a SYN-ACK that was
-repeated during the handshake already counts as one.
+repeated during the handshake already uses up that answer.
 """
 
 from __future__ import annotations

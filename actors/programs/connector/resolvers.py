@@ -46,7 +46,7 @@ class Resolvers:
         return not (self._has_worked and self._failed_probes)
 
     def watch_forever(self) -> None:
-        """Probe at the start, and after each failure until they work."""
+        """Probe the servers at the start, and again after each failed request until they work."""
         while True:
             is_well = self.probe_servers()
             time.sleep(_AGAIN_S)

@@ -1,7 +1,8 @@
 """Connects the clients that wait for a primary as soon as there is one.
 
-A client repeats an unanswered SYN after one second, and before Linux 6.5, only after two more. So the connector keeps
-copies of these packets while a service has no primary that answers, and passes them to the kernel again afterwards.
+A client repeats an unanswered SYN after one second; before Linux 6.5, the next attempt takes two more seconds. So the
+connector keeps copies of these packets while a service has no primary that answers, and passes them to the kernel again
+afterwards.
 """
 
 from __future__ import annotations

@@ -27,7 +27,7 @@ _KEEP_ALIVE_S = 25
 """The interval of keep-alive packets, because firewalls forget connections after 30 s without any."""
 VXLAN_PORT = 4789
 _ASK_S = 5.0
-"""The time between questions to wireguard-go while hosts are missed, and how long it may take to answer."""
+"""The interval at which wireguard-go is queried while some hosts are silent, and how long it may take to answer."""
 _INSTALL = "Install wireguard-tools, and wireguard-go if the kernel has no WireGuard"
 
 
@@ -53,8 +53,8 @@ class WireGuard:
         self._relay = Ipv6Relay(int(os.environ[PORT_VARIABLE])) if PORT_VARIABLE in os.environ else None
 
     def connect(self, wanted: dict[str, Any], *, may_call: bool) -> None:
-        """Open the link, and correct its peers. Unless it `may_call` them, it only answers. Raises OSError, and says
-        what to install."""
+        """Open the link, and update its peers. Unless `may_call` is set, this host only answers peers, and never
+        contacts them first. Raises OSError, with a message that says what to install."""
         if self.has_ended:
             self.has_ended = False
             self._is_open = False

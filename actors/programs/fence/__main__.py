@@ -50,8 +50,8 @@ class _Fence:
         self._threads: dict[object, Thread] = {}
 
     def follow_server(self, data: bytes | str) -> bool:
-        """Handle a message from the server, and return whether this process is still needed. It only makes way for
-        another version while all leases are confirmed."""
+        """Handle a message from the server, and return whether this process is still needed. It only exits in favour of
+        another version of this program while all leases are confirmed."""
         message = json.loads(data)
         leases = [Lease(*fields[: len(Lease._fields)]) for fields in message["leases"]]
         with self._lock:

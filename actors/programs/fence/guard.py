@@ -1,7 +1,8 @@
 """Decides when the fence closes without the server. Times are on a monotonic clock.
 
-An heir only takes over after this machine has been silent for 25 s. So any answer of the heir's machine extends a lease
-here, whatever its server does. Unlike the server, which may keep restarting, this never begins to count again.
+An heir only takes over after this machine has been silent for 25 s. So any answer from the heir's machine extends a
+lease here, whatever the state of its server. Our own server begins to count anew after each restart, and may keep
+restarting. This program does not reset its count when that happens.
 """
 
 from __future__ import annotations
@@ -54,11 +55,12 @@ class Guard:
             self._renewed_ms[lease.key] = max(known_ms, renewed_ms) if lease.is_confirmed else known_ms
 
     def list_overdue(self, now_ms: int) -> list[Lease]:
-        """List the leases whose heirs need a knock."""
+        """List the leases that have not been renewed for a while, so that their heirs' machines should be probed."""
         return [lease for lease in self.leases if KNOCK_MS <= now_ms - self._renewed_ms[lease.key] < STOP_MS]
 
     def record_answer(self, lease: Lease, asked_ms: int) -> None:
-        """Extend a lease that is still valid. After its end, only the server can learn who has the stack."""
+        """Extend a lease that is still valid. Once a lease has expired, only the server can find out which host has the
+        stack."""
         if lease.key in self._renewed_ms and 0 <= asked_ms - self._renewed_ms[lease.key] < STOP_MS:
             self._renewed_ms[lease.key] = asked_ms
 

@@ -1,4 +1,5 @@
-"""Remembers which names a copy has created in a directory that belongs to the user, so that it deletes no others.
+"""Records which names a copy has created in a directory that belongs to the user, so that the copy never deletes any
+others.
 
 The journal is a file outside of that directory. If a power cut loses its last entries, some of the copy's own files
 count as somebody else's, which destroys nothing.
@@ -19,8 +20,8 @@ class OtherFiles(Exception):
 
 
 class Journal:
-    """The names at the top of the open directory `root`. Only one program at a time has the `file`: others wait for it,
-    or raise BlockingIOError."""
+    """The names that a copy has created at the top level of the open directory `root`. Only one program at a time can
+    lock the journal `file`. Others wait for it or, without `waits`, raise BlockingIOError."""
 
     def __init__(self, file: str, root: int, *, waits: bool = True) -> None:
         self._root = root

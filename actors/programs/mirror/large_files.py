@@ -31,8 +31,8 @@ class LargeFiles:
     def __init__(self, write: Callable[[bytes | memoryview], object]) -> None:
         self._write = write
         self._buffer = memoryview(mmap.mmap(-1, _AT_ONCE))
-        """A memory map, because Python hashes a view's underlying object along with the view, and that is free for a
-        map."""
+        """The read buffer. It is a memory map, because Python hashes a view's underlying object along with the view,
+        and hashing a map costs nothing."""
         self._before: dict[int, bytearray] = {}
         self._now: dict[int, bytearray] = {}
 

@@ -17,7 +17,7 @@ from .records import LENGTH, NAME, PART, SIZE, Attributes, read_attributes
 _MIB = 1 << 20
 _ZEROS = bytes(_MIB)
 _SPARE = 256 * _MIB
-"""What a copy leaves free, because services write more meanwhile."""
+"""The disk space that a copy leaves free, because services keep writing in the meantime."""
 _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 _LABEL = "security.selinux"
@@ -63,7 +63,8 @@ class Receiver:
         }
 
     def clear(self) -> None:
-        """Remove what an interrupted copy has left. Its program may still be writing what it has received."""
+        """Remove what an interrupted copy has left. The receiver of that copy may still be writing what it has
+        received."""
         if self._journal is not None:
             self._journal.undo()
             self._journal.check()

@@ -1,9 +1,9 @@
-"""Tells what has changed in a directory since the last round, while services use it.
+"""Finds and sends what has changed in a directory since the last round, while services use it.
 
-A file has changed if its inode or the time of its last change has. Two things can hide a change: one within the same
-tick of the clock, and one to a page in memory that the kernel already knows to be changed, for which it does not set
-the time again. Therefore, all data is written to disk at the beginning of a round, and files that have changed since
-are compared or sent again in the next one.
+A file counts as changed if its inode or its change time differs. Two kinds of change can go unnoticed: one within the
+same tick of the clock, and one to a page in memory that is already dirty, for which the kernel does not update the time
+again. Therefore, all data is written to disk at the beginning of a round, and files that have changed since then are
+compared or sent again in the next round.
 """
 
 from __future__ import annotations

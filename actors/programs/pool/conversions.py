@@ -1,8 +1,8 @@
 """Moves data between Docker's ordinary volumes and the live data of a pool.
 
-The data is copied first, where nothing uses it. Then a marker is written, and one rename decides: the ordinary volume
-loses or gains its `_data`. After a power cut, that directory therefore says which side counts. Without it, no container
-can start with the ordinary volume.
+The data is first copied to a place where nothing uses it. Then a marker is written, and a single rename commits the
+move: the ordinary volume loses or gains its `_data`. After a power cut, that directory therefore shows which side has
+the valid data. Without `_data`, no container can start with the ordinary volume.
 """
 
 from __future__ import annotations

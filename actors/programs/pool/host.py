@@ -23,7 +23,7 @@ class HostPools:
         return [name for name in list_names(self._folder) if (self._folder / name / FILE).exists()]
 
     def find(self, name: str) -> Pool | None:
-        """Return a pool, which is mounted now, if it exists."""
+        """Return a pool, mounting it if necessary, or None if it does not exist."""
         with self._lock(name):
             if name in self._mounted and not self._mounted[name].is_mounted():
                 self._mounted.pop(name).close()

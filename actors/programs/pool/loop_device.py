@@ -17,8 +17,8 @@ from pathlib import Path
 from .system import Refused, opened, read_ioctl
 
 _NUMBERS = range(7000, 8000)
-"""The device numbers to use. They are far from other programs' devices, because a device's limit of discards outlasts
-an attachment."""
+"""The device numbers to use. They are far from other programs' devices, because the discard limit that we set on a
+device persists after it is detached."""
 _GET_STATUS, _SET_CAPACITY, _CONFIGURE, _ADD, _REMOVE = 0x4C05, 0x4C07, 0x4C0A, 0x4C80, 0x4C81
 _AUTOCLEAR, _DIRECT_IO = 4, 16
 _CONFIG = struct.Struct("=II52xI240x")

@@ -20,8 +20,9 @@ FILE = "pool.img"
 _OPTIONS = "noatime,nodiscard,flushoncommit,max_inline=0"
 """The mount options.
 
-Without `flushoncommit`, a snapshot could have a row but not the file that was written before it. That option could
-deadlock with inline extents."""
+Without `flushoncommit`, a snapshot could contain a database row, but not the file that was written before that row.
+`flushoncommit` could deadlock with inline extents, so those are turned off.
+"""
 _BUSY_S, _IDLE_S, _FAILED_S = 0.05, 0.25, 2.0
 _IDLE_TARGET_S = 1.0
 """The time between checks of a pool without live data. It can be long, because space is then reserved in advance."""
@@ -48,7 +49,7 @@ class Pool:
         self.changing = Lock()
         """Held while entries are listed, appear or disappear."""
         self.copying = Lock()
-        """Held while their data is copied or deleted, which can take long."""
+        """Held while the data of entries is copied or deleted, which can take a long time."""
         self._failure = ""
         self._drop_below_mib: int | None = None
         self._closed = Event()

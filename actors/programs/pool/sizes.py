@@ -22,19 +22,21 @@ class Disk(NamedTuple):
 
     @property
     def plenty_mib(self) -> int:
-        """How much space pools may take before they need it."""
+        """How much space pools may take in advance, before they need it."""
         return max(0, self.free_mib - min(self.total_mib // 4, 20 * 1024))
 
     @property
     def headroom_mib(self) -> int:
-        """The free space in a pool, which has to last a fast writer until the pool has grown."""
+        """The free space to keep in a pool. It has to be enough for a fast writer until the pool has grown."""
         return max(MIN_POOL_MIB, min(self.total_mib // 16, 1024))
 
 
 def plan_size(size_mib: int, used_mib: int, disk: Disk, assigned_mib: int = 0, empty_metadata_mib: int = 0) -> int:
-    """Return the next size of a pool. Snapshots keep what is overwritten, so it aims at twice its data.
+    """Return the next size of a pool. Snapshots keep overwritten data, so the goal is twice the size of the data.
 
-    btrfs has `assigned_mib` to either data or metadata, and neither can use the gaps of the other."""
+    `assigned_mib` is the space that btrfs has assigned to either data or metadata. Neither can use the other's free
+    space.
+    """
     margin_mib = disk.headroom_mib // 2
     needed_mib = max(used_mib + empty_metadata_mib + disk.headroom_mib, assigned_mib + margin_mib)
     step_mib = min(needed_mib + margin_mib - size_mib, disk.spare_mib) if size_mib < needed_mib else 0
@@ -44,8 +46,9 @@ def plan_size(size_mib: int, used_mib: int, disk: Disk, assigned_mib: int = 0, e
 
 
 def plan_smaller_size(size_mib: int, peak_mib: int, disk: Disk, assigned_mib: int, empty_metadata_mib: int) -> int:
-    """Return the next size of a pool whose data has stayed below `peak_mib`. It keeps what it would take on an empty
-    disk, so it does not grow again at once. A step is small, because the pool cannot grow while btrfs moves data."""
+    """Return the next, smaller size of a pool whose data has stayed below `peak_mib`. The pool keeps the size that it
+    would grow to on an empty disk, so that it does not grow again at once. Each step is small, because the pool cannot
+    grow while btrfs moves data."""
     roomy = disk._replace(free_mib=1 << 40)
     wanted_mib = plan_size(0, peak_mib, roomy, assigned_mib, empty_metadata_mib)
     is_worthwhile = size_mib - wanted_mib >= max(disk.headroom_mib // 2, wanted_mib // 8)

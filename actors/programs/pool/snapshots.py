@@ -163,8 +163,9 @@ class Snapshots:
                 sender.wait()
 
     def _mark_as_received(self) -> None:
-        """Let this host's own snapshots be bases for what its successor sends back. Until 2024, btrfs-progs found
-        shared blocks only by `received_uuid` (https://github.com/kdave/btrfs-progs/issues/606)."""
+        """Mark this host's own snapshots as received, so that they can be bases for what its successor sends back.
+        Until 2024, btrfs-progs found shared blocks only by `received_uuid`
+        (https://github.com/kdave/btrfs-progs/issues/606)."""
         with self._lock:
             for name in self.names():
                 info = _read_info(self.find(name))

@@ -1,5 +1,7 @@
-"""Creates the file of a pool, and lets it grow and shrink. All of it is allocated, because holes on a full disk would
-cause I/O errors that last."""
+"""Creates the file of a pool, and lets it grow and shrink.
+
+The whole file is allocated, because holes on a full disk would cause persistent I/O errors.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ from .system import MIB, Refused, opened, read_ioctl, run, sync_file, sync_file_
 _FS_INFO = 0x8400941F
 _MAX_ZEROS_MIB, _MAX_ZEROS_S = 1024, 5.0
 _CALM_S = 60.0
-"""A pool only shrinks to what its data has needed for this long."""
+"""The period over which a pool's peak usage is measured before the pool may shrink to fit it."""
 _ALLOCATING = Lock()
 """Keeps two pools from counting on the same free space."""
 

@@ -7,11 +7,12 @@ version, and clients are refused meanwhile. Since version 4, web programs learn 
 ENCRYPTS = 5
 """The first version that encrypts what it forwards to other hosts."""
 REVISION = 3
-"""Rises when the proxy learns something that the server relies on. A proxy with an earlier revision is replaced while
-its ports stay open. Since revision 1, it counts requests by path, since revision 2, it can use AES-SIV, and since
-revision 3, it recognizes the clients of domains."""
+"""Incremented whenever the proxy gains a feature that the server relies on. A proxy with an earlier revision is
+replaced while its ports stay open. Since revision 1, it counts requests by path; since revision 2, it can use AES-SIV;
+and since revision 3, it recognizes the clients of domains."""
 SOURCES = "127.82.89."
-"""What the addresses of the groups in `sticky.py` begin with. On Linux, every program can use them."""
+"""The common prefix of the source addresses of the groups in `sticky.py`. On Linux, every program can use these
+addresses."""
 GROUPS = 128
 DOMAIN_SOURCE = "127.82.90.1"
 """The address from which HAProxy connects for all other visitors, see `domain_clients.py`."""
@@ -20,4 +21,4 @@ REPLICA_HEADER = "x-raftyard-replica"
 SLOW_S = 0.5
 """An HTTP request whose answer has not begun after this time counts as waiting."""
 OVERDUE_S = 10.0
-"""After this time, it counts as unanswered."""
+"""An HTTP request whose answer has not begun after this time counts as unanswered."""

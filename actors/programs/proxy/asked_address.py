@@ -1,7 +1,8 @@
-"""Which of its addresses a client of a UDP port has asked, because the answer must come from there.
+"""Finds out to which local address a client has sent a UDP datagram, because the answer must come from that address.
 
-A socket that listens on all addresses would let the system choose one, and clients ignore answers from others. Linux
-tells the address with each datagram, and takes it back with the answer (IP_PKTINFO, IPV6_PKTINFO).
+A socket that listens on all addresses would let the system choose the source, and clients ignore answers from other
+addresses. Linux reports the address with each datagram, and accepts it again with the answer (IP_PKTINFO,
+IPV6_PKTINFO).
 """
 
 from __future__ import annotations
@@ -24,8 +25,8 @@ Origin = tuple[tuple[int, int, bytes], ...]
 
 
 def listens_to_all(listener: socket.socket) -> bool:
-    """Check whether a socket listens on all addresses. If so, each datagram comes with the address that the client
-    asked."""
+    """Check whether a socket listens on all addresses. If so, enable the option with which each datagram reports the
+    address that it was sent to."""
     if sys.platform != "linux" or listener.getsockname()[0] not in ("0.0.0.0", "::"):
         return False
     if listener.family == socket.AF_INET6:
