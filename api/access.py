@@ -1,4 +1,5 @@
-"""Who sends a request, and what they may do: the answer of the Guard, by which rights.py decides."""
+"""Describes who sends a request, and what they may do. The Guard identifies the caller, and rights.py decides on that
+basis."""
 
 from __future__ import annotations
 
@@ -19,11 +20,14 @@ ADMIN = "admin"
 """The name of whoever has the server's own token."""
 
 Need = Literal["nothing", "read", "own-read", "own-deploy", "own-part", "own-requests", "own-exec", "exec", "admin"]
-"""nothing: no token at all, because the Guard has none for these paths (security.py). own-read, own-deploy: to read or
-change the stack or service in the path, for which the right to deploy that stack is also enough. own-part: the answer
-only concerns the stacks that the caller may see. own-exec: to deploy the stack of the service in the path, and to run
-commands. exec: to run commands, either in all replicas or only in the caller's stacks, which the cluster checks.
-own-requests: to deploy a stack, whose requests are then the only ones in the answer."""
+"""The permission that a route requires.
+
+nothing: no token, because the Guard requires none for these paths (security.py). own-read, own-deploy: the right to
+read or change the stack or service in the path; the right to deploy that stack is also enough. own-part: the answer is
+limited to the stacks that the caller may see. own-exec: the rights to deploy the stack of the service in the path, and
+to run commands. exec: the right to run commands, either in all replicas or only in the caller's stacks, which the
+cluster checks. own-requests: the right to deploy a stack; the answer then only contains requests to that stack.
+"""
 
 
 class KnownToken(Protocol):
@@ -54,14 +58,14 @@ class Caller(NamedTuple):
     is_owner: bool = False
     """Whether the caller has the server's own token, or the server requires none. Such a caller may do everything."""
     is_valid: Callable[[], bool] = lambda: True
-    """Whether their token is still valid, for responses that continue."""
+    """Checks whether the caller's token is still valid, for streaming responses."""
 
     @property
     def is_admin(self) -> bool:
         return self.is_owner or "admin" in self.rights
 
     def stacks_in(self, cluster: str) -> tuple[str, ...] | None:
-        """The only stacks of a cluster that they may change. None: they may change everything."""
+        """Return the stacks of a cluster that the caller may change, or None if the caller may change everything."""
         if self.is_admin:
             return None
         named = [right.removeprefix(DEPLOY) for right in sorted(self.rights) if right.startswith(DEPLOY)]

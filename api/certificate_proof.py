@@ -1,7 +1,7 @@
-"""How a client and a server that know the same token find out that nobody is between them.
+"""Lets a client and a server that know the same token verify that nobody is intercepting their connection.
 
-A server makes its own certificate, which no authority confirms. Before a client sends its token, it shows that it knows
-it and which certificate it has received, and the server does the same:
+A server makes its own certificate, which no authority confirms. Before a client sends its token, it proves that it
+knows the token and which certificate it has received. The server answers with a proof of its own:
 
     GET /certificate                            over HTTPS
     Authorization: Certificate CLIENT_PROOF     {"proof": SERVER_PROOF}
@@ -23,9 +23,9 @@ SCHEME = "Certificate"
 
 
 def key_of(token: str) -> str:
-    """What a server needs to know of a token for this. It differs from the hash by which tokens are recognized
-    (actors/frontdoor/access/tokens.py), because every host has that one, and whoever has this key can pose as the
-    server."""
+    """Derive the key that a server needs to prove its certificate to the holder of a token. It differs from the hash by
+    which tokens are recognized (actors/frontdoor/access/tokens.py), because every host has that hash, and whoever has
+    this key can pose as the server."""
     return hashlib.sha256(f"raftyard certificate {token}".encode()).hexdigest()
 
 

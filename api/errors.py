@@ -49,7 +49,7 @@ class Problem(Exception):
 
     @classmethod
     def of(cls, error: Any) -> Problem:
-        """The response for an error of the class that `KINDS` assigns to this one."""
+        """Create the response for a cluster error that `KINDS` maps to this class."""
         return cls(str(error), error.hint)
 
 

@@ -26,12 +26,13 @@ def time_in(zone: str, wall_ms: int) -> datetime:
 
 
 def ms_of(moment: datetime) -> int:
-    """Convert a date and time without a time zone into milliseconds since 1970."""
+    """Convert a date and time with a time zone into milliseconds since 1970."""
     return (moment - _EPOCH) // timedelta(milliseconds=1)
 
 
 def existing_ms(local: datetime, zone: tzinfo | None) -> int:
-    """When local clocks show this time. If they skip it, the first minute after the gap."""
+    """Return the moment at which local clocks show this time, in ms since 1970. If the clocks skip that time, return
+    the first minute after the gap."""
     while True:
         moment = local.replace(tzinfo=zone)
         if moment.astimezone(UTC).astimezone(zone).replace(tzinfo=None) == local:

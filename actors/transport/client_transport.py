@@ -53,7 +53,8 @@ class ClientTransport:
         self._dealers: dict[str, Any] = {}
         self._monitors: dict[str, Any] = {}
         self._redial_at: dict[str, float] = {}
-        """ZeroMQ does not try again after its key was refused, but the member may be upgraded."""
+        """When to reconnect to each member that has refused the key. ZeroMQ does not retry by itself, but the member
+        may be upgraded in the meantime."""
         self._context = zmq.Context()
         self._orders = self._context.socket(zmq.PULL)
         self._entrance = self._context.socket(zmq.PUSH)

@@ -66,7 +66,8 @@ FIRST_NAMES: dict[type, str] = {
     g.DescribeGroup: "AskHost",
     g.GroupStatus: "HostTold",
 }
-"""The names of renamed classes in messages, which hosts with older versions know. Never change an entry."""
+"""The original names of renamed classes. Messages still use these names, because hosts with older versions know them.
+Never change an entry."""
 
 
 def sent_name(kind: type) -> str:

@@ -30,7 +30,7 @@ class HostsAgreed:
 
 @dataclass(frozen=True, kw_only=True)
 class ReplicaSign:
-    """When the connector here last said that another host has healthy replicas, and whether it still says so."""
+    """When this host's connector last reported that another host has healthy replicas, and whether it still does."""
 
     heard_ns: int
     is_current: bool
@@ -75,7 +75,8 @@ class HostTable:
         """Why a host that wants to join was refused."""
         self.has_left = False
         self.replica_signs: Mapping[str, ReplicaSign] = {}
-        """By host. Connectors outlive their servers, so this tells a missing server from a lost host."""
+        """The signs of healthy replicas, by host. Connectors outlive their servers, so this distinguishes a stopped
+        server from a lost host."""
         self.conditions: Mapping[str, tuple[Condition, ...]] = {}
         """The conditions of each host that has any. Written by HostConditions."""
         self.fenced: tuple[str, ...] = ()

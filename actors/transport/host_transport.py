@@ -39,8 +39,11 @@ class HostTransport(ZeroMQ):
         routes: Routes | None = None,
         rerouted: Callable[[], None] = lambda: None,
     ) -> None:
-        """If a copy of this host's data is in use, the original still listens at one of the `former` addresses.
-        `copied` is called with its address. It keeps the `routes` up to date, and calls `rerouted` after a change."""
+        """Start listening. The transport keeps the `routes` up to date, and calls `rerouted` after a change.
+
+        If this host runs on a copy of another's data, the original still listens at one of the `former` addresses, and
+        `copied` is called with that address.
+        """
         self._own = own
         self._copied = copied
         self._former = former
@@ -52,7 +55,8 @@ class HostTransport(ZeroMQ):
         self._hosts = Hosts()
         self._invited: list[Guests] = []
         self._origins: dict[str, str] = {}
-        """From where each host has last connected, by its ID. Its connection outlasts a change of its record."""
+        """The IP address from which each host last connected, by host ID. A host's connection outlasts a change of its
+        record."""
         self._share_at_s = 0.0
         super().__init__(
             own.id,

@@ -1,4 +1,4 @@
-"""At which IP address this host reaches each other one, if that is not the address in the log.
+"""Tracks the IP address at which this host reaches each other host, where that differs from the address in the log.
 
 A host in another network cannot use a private address. It tries the addresses from which the other host has connected,
 and the addresses that third hosts use. A wrong guess does no harm, because only the right host has the key.
@@ -22,7 +22,7 @@ class Routes:
 
     def __init__(self, detours: Mapping[str, str] | None = None, public: str = "") -> None:
         self.detours = dict(detours or {})
-        """The IP addresses that have last worked, for hosts that do not answer at their own."""
+        """The IP address that last worked for each host that does not answer at its address in the log."""
         self.public = public
         """The public IP address of this host, if it knows one."""
         self.also_listens_at: tuple[str, ...] = ()
@@ -38,7 +38,8 @@ class Routes:
         return tuple(dict.fromkeys([self.ip_of(host), split(host)[0], *self._guesses.get(host, ())]))
 
     def ips_to_try(self, host: str, *, is_connected: bool) -> tuple[str, ...]:
-        """List the IP addresses to switch to if the host answers there. Its own is always preferred."""
+        """List the IP addresses to switch to if the host answers there. The host's address in the log is always
+        preferred."""
         return tuple([ip for ip in self.all_ips_of(host)[1:] if not is_connected or ip == split(host)[0]])
 
     def set_hosts(self, hosts: Iterable[str]) -> None:

@@ -1,6 +1,6 @@
-"""What hosts that only run replicas may send to the others: what they need for that, and questions.
+"""Limits what workers, which only run replicas, may send to other hosts: questions, and what running replicas requires.
 
-Somebody who controls such a host controls its replicas, and no others. Everything that is not listed here is refused.
+Somebody who controls a worker controls its replicas, and no others. Everything that is not listed here is refused.
 """
 
 from __future__ import annotations
@@ -35,15 +35,16 @@ _QUESTIONS = frozenset(
         *("history", "open-problems", "drains", "removal", "stack-change", "stack-releases"),
     }
 )
-"""What they may ask leaders (`leader/answers/`). Other answers contain secrets, keys or tokens."""
+"""The questions that workers may ask leaders (`leader/answers/`). Other answers contain secrets, keys or tokens."""
 
 PlaceOf = Callable[[str], str | None]
 """The host of an actor."""
 
 
 def refusal(host: str, to: str, message: Any, place_of: PlaceOf) -> str:
-    """Say why this worker may not send the message to that actor. Empty if it may. Nodes of nested clusters are
-    replicas, so they also vote on workers, and their cluster is controlled from there as well."""
+    """Explain why this worker may not send the message to that actor, or return an empty string if it may. All messages
+    to nested clusters are allowed: their nodes are replicas, so they also vote on workers, and such a cluster is
+    controlled from workers as well."""
     cluster = to.partition("/")[2].partition("/")[0]
     if "." in cluster:
         return ""

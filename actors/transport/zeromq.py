@@ -34,24 +34,25 @@ QUEUE = 4096
 REFUSED = "refuses this process"
 SAME_SECRET = "check that both have the same secret and list each other"
 GUEST = "?"
-"""The names of processes that may only ask to join begin with this. The rest is their key."""
+"""The prefix in the names of processes that may only ask to join. The rest of the name is their key."""
 FORMER = "!"
-"""The names of this process's own former addresses begin with this. Only a copy of it can answer there."""
+"""The prefix in the names of this process's own former addresses. Only a copy of this process can answer there."""
 TRIAL = "^"
-"""The names of further addresses at which a peer might answer begin with this. Nothing is sent there."""
+"""The prefix in the names of further addresses at which a peer might answer. Nothing is sent there."""
 CLIENT = "~"
-"""The names of processes that use a group without being members begin with this. The rest names their connection."""
+"""The prefix in the names of processes that use a group without being members. The rest identifies their connection."""
 RECONNECT_MS = 100
 REDIAL_MS = 1_000
+"""The delay before reconnecting to a peer that rejected this process's key."""
 FORMER_MS = 3_000
 MAX_TRIAL_MS = 30_000
 CONNECT_MS = 2_000
-"""The delay before reconnecting to a peer that rejected this process's key."""
 HEARTBEAT_MS, SILENCE_MS = 2_000, 4_000
 """The interval of heartbeats, and the silence that ends a connection. A host that has lost power does not close its
 connections."""
 ACCEPTED_HEARTBEAT_MS = 20_000
-"""The interval of heartbeats on connections that others have opened. Noticing their end only frees memory."""
+"""The interval of heartbeats on connections that other processes have opened. It can be long, because noticing their
+end only frees memory."""
 GUEST_FRAME = 4_096
 SENDERS, REASONS = 10_000, 1_000
 """The number of connections and logged reasons to remember."""
@@ -102,7 +103,7 @@ class ZeroMQ:
             split(endpoint)
         self.counts: dict[str, int] = {}
         self.copy_at = ""
-        """Where another process with the key of this one runs, so that the others cannot distinguish them."""
+        """The address of another process that has the same key as this one, if any. Peers cannot tell the two apart."""
         self._public = zmq.curve_public(private)
         self._me = me
         self._client_key = client_key
@@ -338,7 +339,7 @@ class ZeroMQ:
                 self._take(frame, sender)
 
     def _use_router(self, order: bytes) -> None:
-        """Do what another thread has asked for."""
+        """Carry out another thread's order: send an answer to a client, or listen at a further address."""
         client, _, rest = order.partition(b" ")
         if client != _LISTEN:
             self._router.send_multipart([bytes.fromhex(client.decode()), rest], zmq.NOBLOCK)
@@ -408,7 +409,8 @@ class ZeroMQ:
                 self._redial()
 
     def repeat(self) -> int | None:
-        """Called after each change of connections. Returns the milliseconds until it is due without one."""
+        """A hook for periodic work, called after each change of connections. Return the milliseconds until the next
+        call if nothing changes, or None to wait for a change."""
         return None
 
     def called_from(self, peer: str, ip: str) -> None:

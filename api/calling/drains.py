@@ -24,7 +24,8 @@ class DrainReader:
         self._older: OlderDrains | None = None
 
     def prepare(self) -> None:
-        """Call this before nodes are drained, because older clusters do not record what ran on them."""
+        """Prepare to judge drains. Call this before nodes are drained, because older clusters do not record what ran on
+        them."""
         with suppress(Unavailable):  # The drain itself waits for a leader, or reports that there is none.
             if self._older is not None or self._ask_server(()) is None:
                 self._read_older().note_replicas()

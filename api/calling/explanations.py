@@ -1,5 +1,5 @@
-"""Adds to errors what a Python programmer needs, and the command line finds in its arguments and files: the service,
-the field, and the name that was probably meant."""
+"""Adds details to errors for Python programmers: the service, the field, and the name that was probably meant. The
+command line finds these in its own arguments and files."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Output that is followed with `for` or with `async for`.
+"""Output that can be followed with `for` or with `async for`.
 
-Requests block, so asyncio waits for each item in a thread. It is not one of a pool, which quiet streams would use up,
-and it ends as soon as its task is cancelled.
+Requests block, so asyncio waits for each item in a thread. That thread does not come from a pool, because quiet streams
+would exhaust the pool. It ends as soon as its task is cancelled.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ class Following(Generator[_Item, None, None]):
 
 @contextmanager
 def interruptible(response: Any) -> Iterator[None]:
-    """Read a response within this block. If that is for an `async for` that ends, the reading ends, too."""
+    """Wrap the reading of a response, so that it is interrupted if the `async for` that it serves ends."""
     reader = current_thread()
     if not isinstance(reader, _Reader):
         yield
@@ -117,7 +117,8 @@ class _Reader(Thread):
 
     @contextmanager
     def reading(self, response: Any) -> Iterator[None]:
-        """Raises _Interrupted instead of whatever a response that was cut off causes."""
+        """Register a response that is being read, so that `interrupt` can cut it off. In that case, raise _Interrupted
+        instead of the error that this causes."""
         with self._lock:
             self._response = response
         try:
@@ -132,7 +133,7 @@ class _Reader(Thread):
 
 
 def _end_response(response: Any) -> None:
-    """Wake the thread that reads a response, which closing it would not."""
+    """Wake the thread that is reading a response. Closing the response would not wake it."""
     if hasattr(response, "end_stream"):  # of a cluster in this program
         response.end_stream()
         return

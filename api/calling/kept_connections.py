@@ -1,4 +1,4 @@
-"""Connections to a server that serve many requests, for clients that send one for every key that somebody presses."""
+"""Persistent connections to a server, for clients that send a request for every keystroke."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ class KeptConnections:
         self._own = threading.local()
 
     def send(self, request: HttpRequest, timeout_s: float | None, context: ssl.SSLContext | None) -> HTTPResponse:
-        """Raises HTTPException, OSError."""
+        """Send a request on this thread's connection, and again on a new connection if that fails. Raises
+        HTTPException, OSError."""
         kept: HTTPConnection | None = getattr(self._own, "connection", None)
         if kept is not None and kept.sock is not None:
             try:

@@ -22,7 +22,8 @@ def read_log_pages(client: HttpClient, path: str, query: Answer) -> Iterator[Ans
 
 
 def _read_to_the_end(client: HttpClient, path: str, query: Answer) -> Iterator[Answer]:
-    """The server hangs up on a reader that pauses for long, as `less` does. Then continue after the last line."""
+    """Yield all pages of a log. The server disconnects a reader that pauses for long, as `less` does; in that case,
+    reconnect and continue after the last line."""
     position = _Position()
     while True:
         has_advanced = False
@@ -47,7 +48,7 @@ class _Position:
         self._time = ""
         self._count = 0
         self._repeated = 0
-        """How many of these lines are still to come for a second time."""
+        """How many of the lines with that time the server will send again after a `rewind`."""
 
     def rewind(self) -> str:
         """Return a time shortly before the last line, and expect the lines since then again."""

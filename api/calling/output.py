@@ -44,8 +44,8 @@ class LogLine(TypedDict):
 
 
 class RequestLine(TypedDict):
-    """A request to a domain. `time` is when it ended, `host` has received it, and `forwarded_to` is the host of its
-    replica if only that is known."""
+    """A request to a domain. `time` is when it ended, and `host` is the host that received it. If the replica is
+    unknown, `forwarded_to` may name the replica's host."""
 
     time: str
     name: str
@@ -151,8 +151,9 @@ class OutputVerbs(HttpClient):
         follow: bool = False,
     ) -> Iterable[LogLine]:
         """Return the last `tail` lines of each replica of a service, or of one replica, such as `web.2`. The default is
-        1,000, or "all" with `search`, `since` or `until`, which are durations or times. What is missing is logged as a
-        warning. `follow` continues with new lines until the period ends or the service is removed."""
+        1,000, or "all" with `search`, `since` or `until`. The last two are durations or times. Missing lines are
+        reported in a logged warning. `follow` continues with new lines until the period ends or the service is
+        removed."""
         if previous and follow:
             raise InvalidRequest("previous and follow cannot be combined", hint="ended replicas write nothing")
         service, slot = self._find_service(service)
@@ -231,7 +232,8 @@ class OutputVerbs(HttpClient):
         return self._read_lines(self._open_stream(path, query | {"follow": True}))
 
     def _find_service(self, name: str) -> tuple[str, int | None]:
-        """`web.2` is replica 2 of web, unless a service has that name. Raises UnknownService."""
+        """Resolve a name to (service, slot): `web.2` is replica 2 of web, unless a service has that name. Raises
+        UnknownService."""
         service, slot = name, None
         if replica := REPLICA.fullmatch(name):
             with suppress(UnknownService):
@@ -242,7 +244,8 @@ class OutputVerbs(HttpClient):
         return service, slot
 
     def _ask(self, method: str, path: str, *body: Any, **query: Any) -> Any:
-        """Like `ask`, for verbs, which explain their errors and declare the type of the answer."""
+        """Send a request like `ask`, but with explained errors and an answer of any type, so that verbs can declare
+        their own."""
         with explaining_errors(self, path):
             return self.ask(method, path, *body, **query)
 
@@ -266,8 +269,9 @@ class OutputVerbs(HttpClient):
     def events(
         self, kinds: str | Iterable[str] = (), *, since: int | None = None, follow: bool = False, for_: Within = None
     ) -> Iterable[ClusterEvent]:
-        """Return the events of these kinds that the server has, oldest first, or those after the `seq` in `since`.
-        `follow` waits for new ones, at most `for_` this time, and starts now unless there is a `since`."""
+        """Return the server's events of these kinds, oldest first. With `since`, only return the events after that
+        `seq`. `follow` waits for new events, for at most the duration `for_`, and starts from now unless `since` is
+        given."""
         if for_ is not None and not follow:
             raise InvalidRequest("for_ limits how long events are followed", hint="add follow=True")
         query: Answer = {"kinds": listed(kinds) or None, "limit": PAGE}
@@ -391,7 +395,8 @@ class OutputVerbs(HttpClient):
                 self.ask("POST", channel, {"closes": True})
 
     def _take_turn(self, channel: str, turn: Answer) -> Answer:
-        """Input and output have positions, so a request can be repeated."""
+        """Send one request to a channel, and retry while the server is unavailable. Repeating a request is safe,
+        because input and output carry their positions."""
         give_up_s = self._now_s() + _PATIENCE_S
         while True:
             try:

@@ -16,7 +16,8 @@ from threading import Lock, Semaphore, Thread
 from typing import IO
 
 GREETING = b"raftyard-relay-1 "
-"""Begins the first line of the server's end, which continues with its URL and token as JSON."""
+"""The start of the first line that the server's end sends. The rest of the line is the server's URL and token as
+JSON."""
 _HEAD = struct.Struct("!IBI")
 _OPEN, _DATA, _TAKEN, _CLOSE = range(4)
 _MAX_DATA = 1 << 16
@@ -36,7 +37,7 @@ class _Connection:
 
 
 class Relay:
-    """Can be used by any thread."""
+    """One end of the relay. Can be used by any thread."""
 
     def __init__(self, reader: IO[bytes], writer: IO[bytes]) -> None:
         self._reader = reader
@@ -47,7 +48,8 @@ class Relay:
         self.has_ended = False
 
     def open_connection(self) -> socket.socket:
-        """Return a socket that leads to what the other end connects to."""
+        """Open a connection through the relay, and return its local socket. The other end decides what it connects
+        to."""
         ours, theirs = socket.socketpair()
         number = next(self._numbers)
         self._add_connection(number, ours, is_announced=True)

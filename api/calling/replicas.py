@@ -13,8 +13,8 @@ REPLICA = re.compile(r"(?P<service>.{1,255})\.(?P<slot>[0-9]{1,9})")
 
 
 def choose_replica(service: str, slot: int | None, tasks: list[Answer]) -> Answer:
-    """Select the running task with this number as its slot or in its name. Without one, select any, or the primary of a
-    database with standbys. Raises Conflict if there is none."""
+    """Select the running task that has this number as its slot or in its name. If `slot` is None, select any running
+    task, or the primary of a database with standbys. Raises Conflict if there is none."""
     running = [task for task in tasks if task["state"] == "RUNNING"]
     if slot is None and any("role" in task for task in tasks):
         return _find_primary(service, running)

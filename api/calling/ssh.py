@@ -43,7 +43,7 @@ class SshTunnel:
     """A single SSH login, which ends with this program. `server_url` is how the other machine reaches its server."""
 
     def __init__(self, url: str) -> None:
-        """Raises SshFailed or InvalidRequest."""
+        """Log in, and start the relay. Raises SshFailed or InvalidRequest."""
         destination = _read_destination(url)
         process = _start_ssh(destination)
         assert process.stdin is not None and process.stdout is not None
@@ -83,8 +83,8 @@ class SshTunnel:
 
 
 def open_tunnel(url: str) -> SshTunnel:
-    """Log in, unless an earlier login still works. Raises SshFailed or InvalidRequest, and ConnectionError if only a
-    later login fails, which may pass."""
+    """Return the tunnel to a URL, and log in unless an earlier login still works. If the first login fails, raise
+    SshFailed or InvalidRequest. If a later one fails, raise ConnectionError, because that may be temporary."""
     with _lock:
         if url not in _tunnels:
             _tunnels[url] = SshTunnel(url)

@@ -15,7 +15,8 @@ from ..certificate_proof import PATH, SCHEME, key_of, proof
 HTTPS_PORT = 443
 UNAVAILABLE = 503
 HANDSHAKE_S = 10.0
-"""How long it may take to connect. A server without HTTPS says nothing, because it waits for the end of a request."""
+"""The timeout for connecting. A server without HTTPS never answers the handshake, because it waits for the end of a
+request."""
 
 
 class Untrusted(errors.RaftyardError):

@@ -76,7 +76,8 @@ class Body(Generic[T]):
     ) -> None:
         self.type = type
         self.field = field
-        """The message's field that gets the whole body, if the message has it. Otherwise, it has the body's fields."""
+        """The field of the message that receives the whole body. If the message has no such field, the body's fields
+        become the message's fields."""
         self.write = write
         """For clients: the JSON for the message's field."""
         self.default = default
@@ -88,7 +89,8 @@ class Body(Generic[T]):
         self._check = check
 
     def read(self, req: Request) -> T:
-        """Raises UnsupportedMedia, TooLarge, Malformed, or Invalid with the path of the error."""
+        """Read and check the body of a request. Raises UnsupportedMedia, TooLarge, Malformed, or Invalid with the path
+        of the error."""
         if self.default is not None and not req.content_length:
             return self.default
         if self.is_yaml and _media_type(req) == YAML:
@@ -119,7 +121,8 @@ def invalid(path: str, message: str, hint: str = "") -> Invalid:
 
 
 def at_key(path: str, key: str) -> str:
-    """`$.nodes`, or `$["localhost:8002"]` if the key is not a simple name. Keys can be as long as the whole body."""
+    """Append a key to a JSON path: `$.nodes`, or `$[KEY]` with the key in double quotes if it is not a simple name.
+    Long keys are shortened, because they can be as long as the whole body."""
     key = key if len(key) <= LONGEST_KEY else f"{key[:LONGEST_KEY]}…"
     return f"{path}.{key}" if key.isidentifier() else f'{path}["{key}"]'
 

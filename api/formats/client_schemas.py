@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from typing import Any
 
 _OPEN = ("ComposeFile", "ComposeDocument", "CallContainer")
-"""Objects that are meant to have further keys. In others, a generated client can report them as misspelt."""
+"""Objects that are meant to accept additional keys. In other objects, a generated client can report unknown keys as
+misspelt."""
 _TAGS = {
     "clusters": ("stats", "state", "settings", "transfer", "voters", "copy", "leftovers"),
     "services": ("rollout", "usage"),
@@ -24,7 +25,8 @@ _TAGS = {
 
 
 def tag_of(path: str) -> str:
-    """Name the group of a path's operations. Unless it is listed, that is the path's first word within its cluster."""
+    """Return the tag that groups a path's operations. Unless `_TAGS` lists another, this is the path's first word
+    within its cluster."""
     word = (path.removeprefix("/clusters/{cluster}") or "/clusters").split("/")[1]
     return next((tag for tag, words in _TAGS.items() if word in words), word)
 

@@ -56,7 +56,7 @@ def loads_view(node: NodeDetail) -> Connections:
 
 
 def with_version(machines: MachineList) -> MachineList:
-    """Add the version of a single process, which has no record of a host to take it from."""
+    """Fill in the version of a server that runs as a single process, and so has no host record that contains it."""
     for machine in machines["results"]:
         if machine["is_here"] and not machine["version"]:
             machine["version"] = build_version()

@@ -18,7 +18,8 @@ from ..http_client import Answer, HttpClient, TooOld
 
 
 class OlderDrains:
-    """Remembers what newer clusters record themselves: where replicas ran, and since when visitors leave."""
+    """Judges drains, and remembers what newer clusters record themselves: where replicas ran, and when visitors began
+    to leave."""
 
     def __init__(self, client: HttpClient) -> None:
         self._client = client

@@ -11,7 +11,8 @@ from ..http_client import HttpClient
 
 
 def repeat_takeover(client: HttpClient, stack: str, document: dict[str, Any], deployed: Mapping[str, Any]) -> None:
-    """Keep such a server from replacing Docker's default bridge, and from merging the two addresses of a port."""
+    """Add fields to the document that keep an older server from replacing Docker's default bridge, and from merging the
+    two addresses of a port."""
     bridged, paired = [], []
     for name, service in document["services"].items():
         if name not in deployed or not isinstance(service, dict):
