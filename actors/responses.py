@@ -45,7 +45,7 @@ class Done(TypedDict):
     stored: NotRequired[bool]
     """False if a request in progress has to be repeated after a restart of the server."""
     verdict: NotRequired["RolloutView"]
-    """With `?wait`."""
+    """The result of the change, only with `?wait`."""
 
 
 class Metadata(TypedDict):
@@ -119,7 +119,8 @@ class DataView(TypedDict):
     """A place to which the replicas of a service write."""
 
     kind: Literal["volume", "directory", "anonymous", "image"]
-    """image: an anonymous volume that the image declares. Both kinds are deleted seven days after their service."""
+    """image: an anonymous volume that the image declares. Both kinds of anonymous volumes are deleted seven days after
+    their service."""
     source: str
     """Empty for anonymous volumes."""
     target: str
@@ -220,7 +221,7 @@ class MemberView(TypedDict):
     unreachable: its host does not respond. waiting: no node can run it. unknown: the cluster has a new leader.
     stalled: a primary cannot write to its disk. Also connecting, starting, stopping and stopped."""
     lag_bytes: int | None
-    """How much of the primary's WAL a standby has yet to store. None unless it can confirm commits."""
+    """How much of the primary's WAL a standby still has to store. None unless it can confirm commits."""
     error: str | None
     """PostgreSQL's last error, while the replica neither serves nor streams."""
 
@@ -248,16 +249,16 @@ class UpgradeView(TypedDict):
     former_volume: str | None
     """The volume that the database has left in its last upgrade or revert."""
     switched_ms: int | None
-    """When it did so, since 1970."""
+    """When the database left that volume, in milliseconds since 1970."""
     edits: str | None
-    """What a Compose file from before that needs."""
+    """The edits that a Compose file from before that upgrade or revert needs."""
 
 
 class PastEventView(TypedDict):
     """An event in the history. Texts in `data` are cut to their first line, and `nodes` replaces `runs`."""
 
     time_ms: int
-    """Since 1970."""
+    """The time of the event, in milliseconds since 1970."""
     kind: str
     node: str | None
     term: int | None
@@ -300,7 +301,7 @@ class ProblemView(TypedDict):
     output: NotRequired[str]
     """The last lines of the last replica that ended."""
     age_s: NotRequired[float]
-    """How long ago the event was from which the problem is known. Without it, the problem exists now."""
+    """The age of the event that revealed the problem. If this field is missing, the problem exists now."""
     fails_after_s: NotRequired[float]
     """How long a deployment waits for this problem to pass before it counts as failed."""
     stops: NotRequired[Literal["clients", "service"]]
@@ -314,7 +315,8 @@ class ProblemView(TypedDict):
     denied_image: NotRequired[str]
     """An image that its registry refuses to send, perhaps for lack of a login."""
     failure: NotRequired[str]
-    """For a failed update: only its cause, in words that follow the names of services: `exited with code 1`."""
+    """For a failed update: only its cause, as a phrase that can follow the names of services, such as `exited with code
+    1`."""
 
 
 class PublishedPortView(TypedDict):
@@ -368,7 +370,7 @@ class ServiceSummary(TypedDict):
     """Whether a newer image with the same name was rolled back. Edits do not bring it back."""
     image_check: NotRequired[ImageCheck]
     is_leaving: NotRequired[bool]
-    """It is no longer in the file of its stack, and is removed once a release has worked."""
+    """Whether the service is no longer in the file of its stack, and will be removed once a release has worked."""
     is_stopped: NotRequired[bool]
     """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
     has_canary: NotRequired[bool]
@@ -391,10 +393,11 @@ class ServiceSummary(TypedDict):
 
 
 class VersionOutcome(TypedDict, total=False):
-    """What is recorded of a service's version. A restart or scaling continues the one before it."""
+    """What is recorded about a version of a service. A restart or scaling continues the record of the previous
+    version."""
 
     release: int
-    """The release that has brought it."""
+    """The release that introduced this version."""
     outcome: str
     """As for a release."""
     exact_image: str
@@ -536,7 +539,7 @@ class ServiceDetail(ServiceSummary, VersionOutcome):
     dangers: NotRequired[list["Danger"]]
     """After a change of a service with data."""
     verdict: NotRequired["RolloutView"]
-    """With `?wait`."""
+    """The result of the change, only with `?wait`."""
     waiting: NotRequired[Waiting]
     next_attempt_s: NotRequired[float]
     """The time until a replica is restarted, or its image is pulled again."""
@@ -666,8 +669,8 @@ class ReplicaView(TypedDict):
     release: int | None
     """The release of its stack that last changed it. Without a stack, its version."""
     state: ReplicaState
-    """It is `crashing` after an error and `restarting` after exit code 0 if it will start again, and otherwise
-    `exited` or `completed`."""
+    """A replica that will start again is `crashing` after an error, and `restarting` after exit code 0. One that will
+    not is `exited` or `completed`."""
     age_s: float | None
     status: str
     """The state and its age in words: up 3 min (healthy)."""
@@ -757,7 +760,8 @@ class SettingsView(TypedDict):
     preemption: bool
     """Whether waiting services can displace others whose priority is lower by ten or more."""
     replace_after_s: NotRequired[float]
-    """For how long the replicas of a silent node are waited for. Omitted unless it was set."""
+    """How long the cluster waits for a silent node before it replaces that node's replicas. Omitted unless it was
+    set."""
     log_index: NotRequired[int]
 
 
@@ -817,7 +821,7 @@ class ReleaseBackupView(TypedDict):
     id: NotRequired[str]
     age_s: NotRequired[int]
     command: NotRequired[str]
-    """Restores it. Later writes are then only in the replaced data."""
+    """The command that restores this backup. Afterwards, any later writes exist only in the replaced data."""
     problem: NotRequired[str]
 
 
@@ -842,14 +846,14 @@ class RolloutView(TypedDict):
     problems: list[ProblemView]
     """The errors and warnings about these services, and about the cluster."""
     command: NotRequired[str]
-    """After a deployment has failed: the command that returns all of its services to what has served."""
+    """After a deployment has failed: the command that returns all of its services to the versions that last served."""
     release: NotRequired[RolloutRelease]
     leaving: NotRequired[dict[str, str]]
-    """By service that has left the stack and still exists, or that a failed release has removed: its state."""
+    """The state of each service that has left the stack and still exists, or that a failed release has removed."""
     backups: NotRequired[list[ReleaseBackupView]]
     """The backups for which the release waits, or has waited."""
     undoing_backups: NotRequired[list[ReleaseBackupView]]
-    """After a failure: the backups from before the oldest release since the last one that worked."""
+    """After a failure: the backups made before the first release that followed the last working one."""
     dangers: NotRequired[list["Danger"]]
     """Before a removal: what it would destroy."""
 
@@ -905,7 +909,7 @@ class StackDetail(StackSummary):
     rollback: NotRequired["StackRollback"]
     """After a rollback: what it does."""
     verdict: NotRequired["RolloutView"]
-    """With `?wait`."""
+    """The result of the change, only with `?wait`."""
     dangers: NotRequired[list[Danger]]
     warnings: NotRequired[list[StackWarning]]
     notes: NotRequired[list[ProblemView]]
@@ -913,7 +917,8 @@ class StackDetail(StackSummary):
     docker_networks: NotRequired[bool]
     """Only if Docker publishes its ports by default: whether it also has Docker's networks."""
     missing_settings: NotRequired[dict[str, Any]]
-    """After a deployment: what the file needs to give the same ports and networks on a new server, as an override."""
+    """After a deployment: an override with the settings that the file lacks to produce the same ports and networks on a
+    new server."""
     shown_notes: NotRequired[list[str]]
     """For a stack that `raftyard up` has deployed: the digests of the notes that it need not show again."""
     log_index: NotRequired[int]
@@ -924,9 +929,10 @@ class ReleaseView(TypedDict):
 
     number: int
     outcome: str
-    """Of the services that it has changed: `worked`, `in-progress`, `failed`, `crashing` if they passed their update
-    but have kept crashing since their start, `overtaken` if they were replaced or removed without a result, or
-    `untested` if none of them has had anything to run. A rollback has also failed if it has left a service broken."""
+    """The outcome for the services that the release has changed: `worked`, `in-progress`, `failed`, `crashing` if they
+    passed their update but have kept crashing since their start, `overtaken` if they were replaced or removed without a
+    result, or `untested` if none of them has had anything to run. A rollback has also failed if it has left a service
+    broken."""
     untested: NotRequired[list[str]]
     """The changed services that have had no replicas, or no run of their schedule."""
     changes: dict[str, str]
@@ -968,7 +974,8 @@ class RestoredVersion(TypedDict):
     """The version to which a service returns."""
 
     version: int
-    """0 if that number is unknown, or means another version since the service was removed."""
+    """The number of the version, or 0 if it is unknown, or has been reused for another version since the service was
+    removed."""
     image: str
 
 
@@ -980,13 +987,14 @@ class StackRollback(TypedDict):
     release: NotRequired[int]
     """The release that returns, or 0 if that is unknown."""
     continues: NotRequired[bool]
-    """Whether it only continues a rollback that has yet to succeed."""
+    """Whether it only continues a rollback that has not succeeded yet."""
     changes: NotRequired[dict[str, str]]
     """By service, in words."""
     risks: NotRequired[list[str]]
-    """What needs `confirm`: the sentences of such dangers, and doubts about the target."""
+    """The reasons why the rollback needs `confirm`: the sentences of the dangers that require it, and doubts about the
+    target."""
     remarks: NotRequired[list[str]]
-    """What it does differently than its target suggests: the guards and stops that it keeps, and what it repairs."""
+    """How the rollback deviates from its target: the guards and stops that it keeps, and what it repairs."""
     expired: NotRequired[list[str]]
     """The services that cannot return, because they were removed more than seven days ago."""
     restored: list[str]
@@ -1021,7 +1029,7 @@ class PermissionView(TypedDict):
     name: str
     """The source of the mount, or a setting such as `cap_add=SYS_ADMIN`."""
     path: str
-    """Where the source led when it was granted."""
+    """The path to which the source resolved when the permission was granted."""
     read_only: bool
     written: str
     """The relative path in the Compose file, if it has one."""
@@ -1056,8 +1064,9 @@ class StackDocument(TypedDict):
     """A Compose file that deploys the stack as it is."""
 
     document: str
-    """As it was deployed, if it was sent as YAML and the services have not changed since. Otherwise, it is written from
-    their settings, or empty if there are too many. Credentials are hidden, and are kept if it is sent back."""
+    """The file as it was deployed, if it was sent as YAML and the services have not changed since. Otherwise, it is
+    generated from their settings, or is empty if there are too many. Credentials are hidden, and keep their values if
+    the file is sent back."""
     variables: dict[str, str]
     """The values of its variables."""
 
@@ -1107,7 +1116,7 @@ class BackupSummary(TypedDict):
     age_s: int | None
     """The age of the newest backup, or None if there is no backup."""
     is_overdue: bool
-    """Whether more than one was due since then."""
+    """Whether more than one backup has been due since the newest one."""
     checked_age_s: int | None
     """The time since a backup was last restored successfully, as a trial. None if that has not happened yet."""
     under_way: str
@@ -1137,7 +1146,7 @@ class PoolCopy(TypedDict):
     exists: bool
     """False until the first copy is complete."""
     age_s: float | None
-    """The time since the moment whose data it has. None if there is none, or if that is unknown."""
+    """How old the data in the copy is. None if there is no copy, or if that is unknown."""
     is_reachable: bool
     takes_over: bool
     """Whether the stack would continue there automatically."""
@@ -1173,7 +1182,7 @@ class VolumeSummary(TypedDict):
     removed_service: NotRequired[str]
     """Only for the anonymous volumes of a removed replica: its service."""
     kept_for_s: NotRequired[int]
-    """The time until these are deleted, unless the replica returns."""
+    """The time until these anonymous volumes are deleted, unless the replica returns."""
 
 
 class VolumeChoice(TypedDict):
@@ -1454,7 +1463,7 @@ class DrainFacts(TypedDict):
     stays: list[str]
     """The services that stay until their data has been moved."""
     moves_volumes: bool
-    """Whether this happens by itself."""
+    """Whether their data is moved automatically."""
     databases: NotRequired[list[DrainedMember]]
     """The services among `stays` that have standbys."""
     taken_over: NotRequired[dict[str, str]]
@@ -1778,7 +1787,7 @@ class NodeFacts(HostHealth):
 
     id: str
     verdict: NotRequired[DrainView]
-    """With `?wait`, if it is being drained."""
+    """The result of the drain, only with `?wait` and if the node is being drained."""
     availability: NotRequired[str]
     """active, pause (no new replicas) or drain (its replicas move)."""
     status: NotRequired[str]
@@ -2031,7 +2040,7 @@ class HealthView(TypedDict):
     """How a cluster is doing."""
 
     level: Literal["ok", "changing", "warning", "error"]
-    """ok: all is well. changing: so far, but replicas are starting or being replaced."""
+    """ok: all is well. changing: all is well so far, but replicas are starting or being replaced."""
     headline: str
     """One sentence."""
     details: str
@@ -2076,7 +2085,7 @@ class PortMetrics(TypedDict):
     answers: dict[str, int]
     """HTTP answers by class: `{"2xx": 7}`"""
     took: dict[str, int]
-    """How many of them began within each number of seconds after the request: `{"0.1": 6, …, "+Inf": 7}`"""
+    """How many answers began within each number of seconds after the request: `{"0.1": 6, …, "+Inf": 7}`"""
     took_s: float
     """The total of these times."""
 

@@ -31,7 +31,7 @@ class RuntimeOffer(msgspec.Struct, frozen=True, kw_only=True):
     own_ports: tuple[int, ...] = ()
     """The ports of the server itself."""
     https_port: int = 0
-    """Where domains answer at `domains_at`. 0: nowhere."""
+    """The port on which domains are served at the address `domains_at`, or 0 if they are not served."""
     domains_at: str = ""
     has_own_authority: bool = False
     """Whether even public domains get certificates that browsers do not trust."""
@@ -90,7 +90,8 @@ def next_replicas(assignments: Assignments, offer: RuntimeOffer) -> tuple[Desire
 
 
 def _kind_of(template: Template, offer: RuntimeOffer) -> Kind | None:
-    """Return what the replicas are on this node. None if they are simulated, or if it cannot run them."""
+    """Return the kind of runtime that runs a template's replicas on this node. None if they are simulated, or if the
+    node cannot run them."""
     runtime = runtime_of(template.spec, offer.kinds)
     return next((kind for kind in offer.kinds if kind == runtime), None)
 
@@ -155,8 +156,8 @@ def _placeholders(node: str, run: AssignedTasks, offset: int, machine: Machine) 
 
 
 def _made_from(spec: ServiceSpec) -> bytes:
-    """Encode the data that a replica is created from, without default values. A later version of this program with more
-    fields calculates the same digest, and keeps the replica."""
+    """Encode the data that a replica is created from. Default values are left out, so that a later version of this
+    program with more fields calculates the same digest, and keeps the replica."""
     parts = {field: getattr(spec, field) for field in TEMPLATE if field != "simulate"}
     stated = {field: part for field, part in parts.items() if part != getattr(_DEFAULT_SPEC, field)}
     return msgspec.json.encode(stated, order="sorted")

@@ -23,8 +23,8 @@ def engine_actor(kind: Kind) -> str:
 
 
 class ImageAnswer(msgspec.Struct, frozen=True, kw_only=True):
-    """The answer to the ImageLookup with this index about a service: the pinned name of its image, or why it is
-    unknown."""
+    """The answer to the ImageLookup with this index for a service: the pinned name of the image, or why that could not
+    be found out."""
 
     service: str
     index: int
@@ -72,10 +72,10 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     """The service, the version and the image of each version whose image was not known."""
     newest: tuple[ImageAnswer, ...] = ()
     notices: tuple[Notice, ...] = ()
-    """About assigned replicas that have not ended."""
+    """The notices about assigned replicas that have not ended."""
     hostnames: tuple[tuple[int, str], ...] = ()
     listeners: tuple[Listener, ...] = ()
-    """For both, see `Observe`."""
+    """For `hostnames` and `listeners`, see `Observe`."""
     images: tuple[ImageStatus, ...] = ()
     """The images of the versions that will run here soon."""
     lost: str = ""
@@ -171,7 +171,7 @@ class CallRuntime(Message, frozen=True, kw_only=True, gc=False):
 
 
 class CallResult(Message, Generic[_Value], frozen=True, kw_only=True, gc=False):
-    """The result or the error. `worker` is idle again."""
+    """The result or the error of a call. It also signals that `worker` is idle again."""
 
     ref: int
     worker: str

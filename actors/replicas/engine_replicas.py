@@ -80,8 +80,8 @@ class EngineReplicas:
         )
 
     def take_jobs(self, jobs: tuple[VolumeJob, ...]) -> tuple[VolumeJob, ...]:
-        """Set what the engines should do with volumes. Returns new jobs of a node without an engine, which has no data.
-        Their end is simulated with `end_jobs`."""
+        """Set the volume jobs for the engines. On a node without an engine, which has no data, this returns the new
+        jobs, whose end the caller simulates with `end_jobs`."""
         new = tuple([job for job in jobs if job not in self._jobs])
         self._jobs = jobs
         self._simulated = tuple([job for job in self._simulated if job in jobs])

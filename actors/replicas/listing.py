@@ -23,4 +23,4 @@ class Listing(msgspec.Struct, frozen=True, kw_only=True):
     rivals: Mapping[str, ComposeRival]
     strays: tuple[ComposeStray, ...]
     foreign_changes: int
-    """For these four, see `Observation`."""
+    """For these last four fields, see `Observation`."""

@@ -22,7 +22,7 @@ class NestedRuntime:
         self._cluster = cluster
         self._node = ""
         self._nodes: dict[_Key, dict[str, bool]] = {}
-        """Whether the node has to leave, by name."""
+        """For each nested cluster, the names of its nodes here, each with whether it has to leave."""
         self._tasks: dict[tuple[str, int, str], int] = {}
         self._states: dict[int, TaskState] = {}
 

@@ -52,12 +52,14 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     runs_database: bool = False
     """For a temporary replica: whether a user has started a database server in it."""
     has_listened: bool = False
-    """For a database in its first start: whether that has ended."""
+    """For a database in its first start: whether it has finished that start."""
     late_port: int = 0
-    """A port on which it has to listen before it gets clients, once that is worth a notice."""
+    """The port on which the replica has to listen before it gets clients, if it is late enough to deserve a notice.
+    Otherwise 0."""
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
     aliases_end_ns: int = 0
-    """The last aliases that it was assigned, and when they close if it no longer is."""
+    """`port_aliases` are the aliases that the replica was last assigned. This is when they close, once they are no
+    longer assigned."""
     requested_ns: int | None = None
     """When this program last asked the engine to create or start it."""
     started_ns: int | None = None
@@ -73,7 +75,7 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
         self.note_ready("health", now_ns)
 
     def note_ready(self, sign: str, now_ns: int) -> None:
-        """Record the first time of a sign that the replica is ready."""
+        """Record when a sign of readiness, such as a passed health check, was first seen."""
         if self.requested_ns is not None:
             self.ready_after_ns.setdefault(sign, now_ns - self.requested_ns)
 
@@ -86,7 +88,8 @@ class ReplicaTable:
         self.here: dict[str, tuple[str, ...]] = {}
         """The nodes of each cluster that use this engine."""
         self.removed_clusters: set[str] = set()
-        """Their replicas are ended. If a cluster is in neither collection, its replicas are left alone."""
+        """The clusters whose replicas are ended. The replicas of a cluster that is neither here nor in `here` are left
+        alone."""
         self.wanted: dict[ReplicaKey, DesiredReplica] = {}
         self.tracked: defaultdict[ReplicaKey, TrackedReplica] = defaultdict(TrackedReplica)
         self.running: dict[str, ObservedReplica] = {}
@@ -148,8 +151,8 @@ class ReplicaTable:
         return [replica for node in self.assignments.values() for replica in node.next if replica.is_spare]
 
     def newest_assignments(self) -> dict[str, RunReplicas]:
-        """Return the newest assignments of each cluster that has sent any. They know most about the cluster as a
-        whole."""
+        """Return the newest assignments of each cluster that has sent any. These have the most recent information about
+        the cluster as a whole."""
         newest_last = sorted(self.assignments.values(), key=lambda assigned: assigned.version)
         return {assigned.cluster: assigned for assigned in newest_last}
 

@@ -52,8 +52,8 @@ LIMITS: dict[Lane, int] = {
     "data": 2,
     "scan": 2,
 }
-"""The maximum number of simultaneous calls of each kind, in order of priority. Reading long output to save it occupies
-a processor, which heartbeats need, too."""
+"""The maximum number of simultaneous calls in each lane, in order of priority. `save` is limited because reading long
+output occupies a processor, which heartbeats need, too."""
 
 _Part = TypeVar("_Part", bound=Runtime | RuntimeImages | RuntimeVolumes)
 _Arguments = TypeVarTuple("_Arguments")
@@ -115,6 +115,6 @@ class RuntimeCalls:
 
 
 def _path(method: Callable[..., object]) -> str:
-    """Return where a runtime has the method: `volumes.remove`."""
+    """Return the attribute path of a method on a runtime, such as `volumes.remove`."""
     protocol, name = method.__qualname__.split(".")
     return _PATHS[protocol] + name

@@ -1,5 +1,5 @@
-"""ChangeReports: reports the changes that the members in this process apply to the program, once and in order,
-without delaying the members."""
+"""ChangeReports: tells the program about each change that the members in this process apply, once and in order, without
+delaying the members."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from ..system.outbox import Outbox
 
 WAITING_LIMIT = 10_000
 WAITING_BYTES = 64 << 20
-"""The maximum number of changes, and of bytes of commands, that wait for the callback. Beyond it, a snapshot replaces
-them."""
+"""The maximum number of changes, and of bytes of commands, that wait for the callback. Beyond either limit, a snapshot
+replaces the waiting changes."""
 
 _decode = msgspec.msgpack.Decoder().decode
 

@@ -70,7 +70,7 @@ class ReplicatedClient(GroupCalls):
 
 
 class _AskMembers(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: ask the members who leads."""
+    """A timer: ask the members who leads."""
 
 
 class ClientDoor(GroupDoor):

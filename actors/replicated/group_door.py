@@ -44,7 +44,8 @@ MAX_ANSWER = MAX_FRAME - 4096
 RETRY_S = 0.25
 """The interval at which commands without a result are repeated. A new leader receives them immediately."""
 MAX_RETRY_S = 2.0
-"""The interval grows up to this for other processes, which are slow because they are busy."""
+"""The retry interval grows up to this limit if members run in other processes, which may only be slow because they are
+busy."""
 READ_AGAIN_S = 1.0
 """A read without an answer is repeated after this time. Repeating it is harmless."""
 OWN_SPAN = MAX_RESULTS // 2
@@ -101,13 +102,13 @@ class WhoLeads(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _Late(Message, frozen=True, kw_only=True, gc=False):
-    """To the group itself: the timeout of a caller has expired."""
+    """A timer: the timeout of a caller has expired."""
 
     caller: int
 
 
 class _Retry(Message, frozen=True, kw_only=True, gc=False):
-    """To the group itself, every RETRY_S: repeat commands and reads without an answer."""
+    """A timer that fires every RETRY_S: repeat commands and reads without an answer."""
 
 
 # -- the front door ------------------------------------------------------------------------------------------
@@ -157,8 +158,8 @@ class _Line:
         self.sequence = 0
         """The last assigned number."""
         self.unsent: dict[int, _Entry] = {}
-        """Commands by number. A caller's own session specifies the numbers; in the group's own session, they are
-        assigned when a command is sent."""
+        """The commands that have not been sent yet, by number. In a caller's own session, the caller specifies the
+        numbers. In the group's own session, the final numbers are assigned when the commands are sent."""
         self.waiting: dict[int, _Entry] = {}
 
 

@@ -1,7 +1,7 @@
 """The fault verbs of `Replicated`, which `Yard` and scenarios have, too.
 
-Faults with `for_` end in a timer of the system, which cannot wait. So changes only send their orders, and the verbs
-then wait for the answers.
+A fault with `for_` is ended by a timer of the system, which must not block. The methods that apply a change therefore
+only send its orders, and the verbs then wait for the answers.
 """
 
 from __future__ import annotations
@@ -45,8 +45,8 @@ Time = str | float
 
 
 class GroupFaults(GroupCalls, ABC):
-    """Members are selected by name, or with words such as `leader` and `minority`. A fault ends after `for_`, with its
-    `with` block, or by `undo`."""
+    """Injects faults into a group. Members are selected by name, or with words such as `leader` and `minority`. A fault
+    ends after `for_`, at the end of its `with` block, or by `undo`."""
 
     here: tuple[str, ...]
 
@@ -71,7 +71,8 @@ class GroupFaults(GroupCalls, ABC):
         self._all_layers = self._cuts, self._worse_links, self._paused, self._disks, self._clocks, self._down
 
     def _forget_faults(self) -> None:
-        """Keep faults from delaying the end of this group, and from reaching the next one with its name."""
+        """Discard all faults, so that they neither delay the end of this group, nor affect the next group with the same
+        name."""
         for layers in (self._paused, self._clocks):
             layers.clear(layers.affected())
         for layers in self._all_layers:

@@ -19,7 +19,7 @@ from ..transport import Transport
 
 ASK_AGAIN_S = 0.25
 DISCONNECT_S = 2.0
-"""The time in which a removed member learns of its removal from the others."""
+"""How long a removed member stays connected, so that it can learn of its removal from the others."""
 
 
 class PeerLost(Message, frozen=True, kw_only=True, gc=False):
@@ -29,15 +29,16 @@ class PeerLost(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _Disconnect(Message, frozen=True, kw_only=True, gc=False):
-    """To the group itself: disconnect removed members, which have had time to learn of their removal."""
+    """A timer: disconnect removed members, which have had time to learn of their removal."""
 
 
 class _AskHosts(Message, frozen=True, kw_only=True, gc=False):
-    """To the group itself: ask the other processes again."""
+    """A timer: ask the other processes again."""
 
 
 class MemberLocations:
-    """The process of each actor of a group, by its address, which is also the name of its member."""
+    """Maps each actor of a group to the address of its process. That address is also the name of the process's
+    member."""
 
     def __init__(self, group: str, me: str) -> None:
         self._front = cluster_actor(group)
@@ -232,9 +233,10 @@ class GroupHosts:
             self._begin((self._home.id, *(self._accepting[name] for name in others)))
 
     def _learn(self, founders: tuple[str, ...], teller: str) -> None:
-        """Learn the founders from another process that has data. If that process is the founder, its answer does not
-        override a promise to another founder, because it may have lost its data since. Any other answer does, because a
-        process that has accepted a founding never promises another."""
+        """Adopt the founders that another process with data has reported. If the reporting process is itself the
+        founder, its answer does not override our promise to another founder, because it may have lost its data since.
+        An answer from any other process does, because a process that has accepted a founding never promises to accept
+        another."""
         if teller != founders[0] or self._promised in ("", teller):
             self._begin(founders)
 

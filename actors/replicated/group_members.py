@@ -42,8 +42,7 @@ from .machine_member import MachineMember, Running, cannot_go
 ASK_AGAIN_S = 0.25
 """The interval at which the leader is asked for the voters, until all members vote."""
 RESTARTS = Restart(limit=20, within_s=60.0, delay_s=0.1)
-"""The number of restarts of a member, and of its disk, which restarts first. One more crash restarts the whole group.
-"""
+"""The restart limit of a member, and of its disk, which restarts first. One more crash restarts the whole group."""
 REVIVE_S = 1.0
 """A member whose storage failed is restarted after this time, and counts as recovered once it has run for as long."""
 
@@ -63,11 +62,11 @@ class AwaitRemoval(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _LookAfter(Message, frozen=True, kw_only=True, gc=False):
-    """To the group itself: some members have no vote."""
+    """A timer: ask the leader again, because some members have no vote."""
 
 
 class _Well(Message, frozen=True, kw_only=True, gc=False):
-    """To the group itself: a member whose storage had failed has run for a while."""
+    """A timer: a member whose storage had failed has run for a while."""
 
     member: str
 
@@ -145,7 +144,8 @@ class GroupMembers:
             self._start(member)
 
     def follow(self, members: tuple[str, ...], present: tuple[str, ...]) -> None:
-        """Adopt the `members` according to the log. The leader is asked until no others are `present`."""
+        """Adopt the `members` that the log lists. While removed members are still `present`, the leader is asked
+        repeatedly until they have left."""
         self._surplus = tuple(member for member in present if member not in members)
         was_removed = self.is_removed
         self.names = members
@@ -238,7 +238,8 @@ class GroupMembers:
     # -- storages that fail ----------------------------------------------------------------------------------
 
     def _failed(self, failure: NodeFailed) -> None:
-        """Report this once. The group continues without the member, which restarts if that can help."""
+        """Handle a failure of a member's storage, reporting each failure only once. The group continues without the
+        member, which is restarted if that can help."""
         member = failure.node
         self._not_recovered(member)
         if failure != self.failures.get(member):

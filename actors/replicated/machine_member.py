@@ -55,8 +55,8 @@ class Running(Message, frozen=True, kw_only=True, gc=False):
 
 
 class MembersAgreed(Message, frozen=True, kw_only=True, gc=False):
-    """To its Group: the `members` and the `version` of the state machine according to the log. Those `present` include
-    removed members until they have left."""
+    """Tells its Group the `members` and the `version` of the state machine according to the log. `present` also
+    includes removed members until they have left."""
 
     members: tuple[str, ...]
     present: tuple[str, ...]
@@ -76,19 +76,19 @@ class ShowState(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _SaveNow(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: a caller waits for a snapshot."""
+    """Reminds the member that a caller is waiting for a snapshot."""
 
 
 class _SayMembers(Message, frozen=True, kw_only=True, gc=False):
-    """To itself, as the leader: record the members in the log, which does not contain them yet."""
+    """Reminds the leader to record the members in the log, which does not contain them yet."""
 
 
 class _AskVersions(Message, frozen=True, kw_only=True, gc=False):
-    """To itself, as the leader: ask the other members for their versions again."""
+    """The leader's timer for asking the other members for their versions again."""
 
 
 class _AgreeOnVersion(Message, frozen=True, kw_only=True, gc=False):
-    """To itself, as the leader: this program's version of the state machine has not taken effect yet."""
+    """Reminds the leader to propose this program's version of the state machine, which has not taken effect yet."""
 
 
 ASK_VERSIONS_S = 0.25
@@ -134,8 +134,9 @@ class MachineMember(MemberWithRunner):
         changes: ChangeReports | None = None,
         opened_us: int = 0,
     ) -> None:
-        """With `tells_leader`, the other members run in other processes, so the group learns from this member who
-        leads. `opened_us`: when the program has opened existing data, in microseconds since 1970."""
+        """Create a member. `tells_leader` means that the other members run in other processes, so the group learns from
+        this member who leads. `opened_us` is the time at which the program opened existing data, in microseconds since
+        1970."""
         self._opened_us = opened_us
         self._numbered_term = 0
         self._changes = changes
@@ -269,8 +270,8 @@ class MachineMember(MemberWithRunner):
     @property
     def _is_in_use(self) -> bool:
         """Whether commands and queries are accepted. Commands for new code wait in the group until its version has
-        taken effect. If the members run in several processes, this takes until all are upgraded, so the previous
-        version continues, unless the group is new."""
+        taken effect. If the members run in several processes, that only happens once all are upgraded. In the meantime,
+        the previous version keeps serving, unless the group is new."""
         code = self._code
         if code.is_current or not self._tells_leader or not code.is_able:
             return code.is_current
@@ -330,10 +331,10 @@ class MachineMember(MemberWithRunner):
         return Sessions(machine, valid_ms=SESSION_VALID_MS, most_sessions=MOST_SESSIONS)
 
     def _number_changes(self) -> None:
-        """Make sure that the numbers of changes keep rising. Stored data may be an older copy of itself. Before a
-        leader adds the first command, it therefore records when the data was opened, and changes are counted from
-        there. As there is less than one change per microsecond, their numbers are higher than all that were reported
-        before."""
+        """Make sure that the numbers of changes keep rising, even if the stored data was restored from an older copy.
+        Before a leader adds its first command, it records the time at which the data was opened, in microseconds, and
+        changes are numbered from there. As there is less than one change per microsecond, the new numbers are higher
+        than all that were reported before."""
         raft = self.raft
         if self._opened_us and raft.is_leader and self._numbered_term != raft.term:
             term, last_index = raft.term, raft.last_index
@@ -426,7 +427,8 @@ class MachineMember(MemberWithRunner):
         return bool(membership.outgoing) or membership.index > self.raft.commit_index
 
     def _change_members(self, wanted: UpdateMembers) -> str | None:
-        """Take the next step, because the core allows one change at a time, or return why it is not possible."""
+        """Take the next step towards the wanted membership, or return why that is not possible. The Raft core only
+        allows one change at a time."""
         membership = self.raft.membership
         agreed = self._code.members
         if self._tells_leader and not agreed:
@@ -473,8 +475,9 @@ class MachineMember(MemberWithRunner):
         return progress is not None and progress.last_heard_ns >= since_ns
 
     def send_after_slice(self, to: str, message: Message) -> None:
-        """Send an answer, unless it is too long for another process, which would request it again and again. It is
-        refused within this process, too, so that it does not matter who leads."""
+        """Send an answer, replacing a result that is too long for another process with an error. That process would
+        otherwise request it again and again. The limit also applies within this process, so that it does not matter who
+        leads."""
         if isinstance(message, Outcome) and isinstance(message.result, bytes) and len(message.result) > MAX_ANSWER:
             message = msgspec.structs.replace(message, result=too_long(len(message.result), MAX_ANSWER))
         super().send_after_slice(to, message)

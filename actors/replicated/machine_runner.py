@@ -1,5 +1,5 @@
-"""A user's state machine may take long, so an actor of its own calls it. Heartbeats, elections and new log entries do
-not wait for that.
+"""Calls a user's state machine in an actor of its own, because it may take long. Heartbeats, elections and new log
+entries therefore do not wait for it.
 
     MemberWithRunner ── Work: apply entries, read, take a snapshot, restore one ──> MachineRunner
                      <── WorkDone ────────────────────────────────────────────────
@@ -20,7 +20,8 @@ from ..state.values.slices import finished
 from ..system import Actor
 
 SLICE_NS = 20_000_000
-"""The results of commands that take longer are reported after this time, and the next ones follow."""
+"""How long the runner applies entries before it reports their results. The remaining entries follow in the next
+slice."""
 
 _Result = TypeVar("_Result")
 _Entries = list[tuple[int, int, bytes]]
@@ -35,12 +36,12 @@ class Work:
     then: Callable[[Any], object]
     """What the member does with the result."""
     is_read: bool = False
-    """The read of a client, which can also include later entries."""
+    """Whether this is a client's read, which may be deferred until later entries have been applied."""
 
 
 @dataclass(frozen=True)
 class _Continue:
-    """To itself: do the next piece of work."""
+    """The runner's message to itself to do the next piece of work."""
 
 
 @dataclass(frozen=True)
@@ -53,8 +54,9 @@ class WorkDone:
 
 
 class MachineRunner(Actor):
-    """Carries out the work of one member in order, except that entries do not wait for all reads, of which there may be
-    many. Waiting work is taken out of the mailbox, because the actor could otherwise only stop after all of it."""
+    """Carries out the work of one member in order, except that other work goes before clients' reads, of which there
+    may be many. Waiting work is moved from the mailbox to queues, because the actor could otherwise only stop after
+    doing all of it."""
 
     may_block = True
     # Work is never dropped, because the member waits for it. It limits what it sends.
@@ -95,7 +97,7 @@ class MemberWithRunner(Member):
         self._handlers[WorkDone] = self._work_done
 
     def on_start(self) -> None:
-        """Start the runner first, because there may be work immediately."""
+        """Start the runner, and then the member, which may have work for it immediately."""
         self.context.spawn(MachineRunner, self._runner, self.context.name)
         super().on_start()
 

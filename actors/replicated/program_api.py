@@ -56,7 +56,8 @@ from .machine_member import SaveState, ShowState
 
 FOR_WORKERS = "to share a group between workers, run it in a process of its own, and give them a ReplicatedClient"
 COMPARISONS = 20
-"""How often members are asked for their states, at most, until all have applied the same number of commands."""
+"""The maximum number of times that members are asked for their states, until all have applied the same number of
+commands."""
 
 
 class Replicated(GroupFaults):

@@ -21,7 +21,8 @@ from .shared_state import SharedState
 CALL_S = 10.0
 """The timeout of a single command or read. Waiting for a lock or a job is not included."""
 SHORTEST_CALL_S = 1.5
-"""Callers that do not want to wait for a lock still have to wait for its answer."""
+"""The minimum timeout of a command. Even callers that do not want to wait for a lock have to wait for the group's
+answer."""
 SHORTEST_LEASE_S = 1.0
 CLOCK_DELAY_S = 0.1
 """The group's clock can be late by this much, so leases end accordingly later."""
@@ -203,7 +204,7 @@ class _Holder:
         self._group = group
         self._leases = leases_actor(group.actor)
         self._unanswered: tuple[int, ...] = ()
-        """The tokens of the latest attempts to release something that had no answer."""
+        """The tokens of the most recent releases that timed out without an answer."""
         self._released: tuple[int, ...] = ()
         """The latest tokens that this object has released."""
 

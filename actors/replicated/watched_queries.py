@@ -12,7 +12,7 @@ WATCH_S = 3.0
 """How long a question waits for a new answer. The group repeats it earlier than that."""
 EXAMINE_S = 1.0
 WATCHING_LIMIT = 1_000
-"""The maximum number of such questions. The group repeats the others."""
+"""The maximum number of waiting questions. Further ones are dropped, and the group repeats them."""
 
 
 def _name_in(query: bytes) -> str:
@@ -24,8 +24,9 @@ def _name_in(query: bytes) -> str:
 
 
 class WatchedQueries:
-    """Many callers wait for the same lock or queue, so each query is answered once, and only if something with its name
-    has changed. All are examined before they are dropped."""
+    """Holds the questions that wait for their answer to change. Many callers wait for the same lock or queue, so each
+    distinct query is evaluated once, and only if something with its name has changed. All queries are also evaluated
+    periodically, so that none is dropped without a check."""
 
     def __init__(self) -> None:
         self._questions: dict[tuple[str, int], tuple[QueryMachine, float]] = {}

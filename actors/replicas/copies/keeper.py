@@ -20,11 +20,12 @@ from .sending import FAILURES, SnapshotSender
 
 AGAIN_S, PAUSE_S = 1.0, 0.01
 IN_USE_S = 30
-"""For how long containers that still have a volume are expected to go away by themselves."""
+"""How long to wait for containers that still use a volume to go away by themselves."""
 
 
 class PoolNote(Message, frozen=True, kw_only=True, gc=False):
-    """From the Engine: what to do, and to store for the next start. A pool without an order is only mounted."""
+    """The Engine's instructions for a pool, which the keeper also stores for the next start. A pool without an order is
+    only kept mounted."""
 
     order: PoolOrder | None = None
     fenced: tuple[int, ...] = ()
@@ -34,19 +35,19 @@ class PoolNote(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _Round(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: carry out the order again."""
+    """A timer: carry out the order again."""
 
 
 class _Repeat(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: send lost messages again."""
+    """A timer: send lost messages again."""
 
 
 class _Read(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: ask the programs again."""
+    """A timer: read from the programs of the transfers again."""
 
 
 class PoolKeeper(Actor):
-    """Reports each new `PoolStatus` to the actor `engine`."""
+    """Carries out the orders for one pool, and reports each new `PoolStatus` to the actor `engine`."""
 
     dedicated_thread = True
     may_be_abandoned = True
@@ -62,7 +63,8 @@ class PoolKeeper(Actor):
         self._status = self._reported = PoolStatus(stack=stack)
         self._contents = PoolContents()
         self._current_ms: dict[SnapshotId, int] = {}
-        """Taken over from the last receiver, because a host that is about to become the source has no receiver."""
+        """When the newest snapshot was last known to be current. It is copied from the last receiver, because a host
+        that is about to become the source has no receiver."""
         self._sender: SnapshotSender | None = None
         self._receiver: SnapshotReceiver | None = None
         self._timers: dict[type, Timer] = {}

@@ -1,4 +1,4 @@
-"""Knocker: finds out once whether the machine of a silent host answers."""
+"""Knocker: makes one connection attempt to find out whether the machine of a silent host answers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Knocked(Message, frozen=True, kw_only=True, gc=False):
 
 
 class Knocker(Actor):
-    """Answers the actor `engine`, and ends."""
+    """Probes the host, sends the result to the actor `engine`, and stops."""
 
     dedicated_thread = True
     may_be_abandoned = True

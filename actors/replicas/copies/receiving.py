@@ -29,7 +29,7 @@ class SnapshotReceiver:
         self.contents = contents
         self.problem = ""
         self.current_ms: dict[SnapshotId, int] = {}
-        """When the last snapshot that has arrived was last current."""
+        """The newest snapshot that has arrived, with the latest time at which it still matched the source's data."""
         self._offer: OfferSnapshot | None = None
         self._base: SnapshotId | None = None
         self._program: CopyProgram | None = None
@@ -39,8 +39,8 @@ class SnapshotReceiver:
         self._progress: tuple[int, int | None] = 0, None
 
     def measure_progress(self) -> tuple[int, int | None]:
-        """Return how many MiB have arrived, and how many are expected. Each change is reported, so the values only
-        change once a second."""
+        """Return how many MiB have arrived, and how many are expected. The values are only updated once a second,
+        because each change causes a report."""
         now_ns = self._context.now_ns()
         if self._program is None or self._offer is None:
             self._progress = (0, None)
@@ -52,7 +52,7 @@ class SnapshotReceiver:
         return self._progress
 
     def take_offer(self, offer: OfferSnapshot) -> None:
-        """Begin a transfer, or say how far it is."""
+        """Begin the transfer of an offered snapshot or, if it has begun already, answer with its progress."""
         self._heard_ns = self._context.now_ns()
         with self._answering():
             if self._offer is None or self._offer.session != offer.session:
@@ -84,7 +84,7 @@ class SnapshotReceiver:
                     self._has_arrived = not chunk.data
 
     def finish_transfer(self) -> bool:
-        """Confirm a snapshot once it is on the disk. Returns whether that still has to be waited for."""
+        """Confirm a snapshot that has arrived, once it is on the disk. Returns True while it is still being written."""
         if self._program is None or not self._has_arrived:
             return False
         with self._answering():

@@ -14,7 +14,8 @@ def list_snapshots(contents: PoolContents) -> list[SnapshotId]:
 
 
 def assume_role(pools: RuntimePools, order: PoolOrder, copied: SnapshotId | None) -> PoolContents:
-    """Give the source live data, and take it from any other host. The new source is known to have `copied`."""
+    """Activate the pool's live data if this host is the source, and deactivate it otherwise. `copied` is a snapshot
+    that the new source is known to have. Returns the pool's contents."""
     name = order.stack
     contents = pools.open(order.stack)
     snapshots = list_snapshots(contents)

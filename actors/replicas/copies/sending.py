@@ -17,8 +17,8 @@ SILENCE_S = 60
 """After this time, either end gives up a transfer."""
 READ_S = 0.05
 REUSE_MS = 45_000
-"""For how long a snapshot is offered again while nothing changes. A target that restarts only knows when its copy was
-taken, and that should not look like a lag."""
+"""How long the same snapshot is offered again while the data does not change. This is limited because a target that
+restarts only knows when its copy was taken, and an old snapshot would look like a lag."""
 FAILURES = EngineAway, EngineConflict, EngineRefused
 
 
@@ -47,12 +47,13 @@ class SnapshotSender:
         self._stack = stack
         self._snapshots = list_snapshots(contents)
         self._inherited = tuple(self._snapshots)
-        """Any of these may be the base of a target that has not answered yet."""
+        """The snapshots that existed when this sender was created. Any of them may be the base of a target that has not
+        answered yet."""
         self._used_mib = contents.used_mib
         self._transfers: dict[str, _Transfer] = {}
         self._session = 0
         self._current_ms: dict[SnapshotId, int] = {}
-        """When the last round began, by its snapshot."""
+        """The snapshot of the last round, with the time at which that round began."""
         self._problems: dict[str, str] = {}
         self.confirmed: dict[str, SnapshotId | None] = {}
         """The newest snapshot that each target is known to have."""
@@ -84,8 +85,8 @@ class SnapshotSender:
                 self._offer_newest(host)
 
     def _provide_snapshot(self, order: PoolOrder) -> None:
-        """Take a snapshot, unless the newest is still current. Each revision gets its own, because the leader waits for
-        it."""
+        """Take a snapshot, unless the newest one is still current. Each revision of the order gets its own snapshot,
+        because the leader waits for one."""
         now_ms = self._context.wall_ns() // NS_PER_MS
         same = [snapshot for snapshot in self._snapshots if snapshot.revision == order.revision]
         # Snapshots stay in order if the clock is set back.
@@ -148,7 +149,7 @@ class SnapshotSender:
                 self._end_transfer(host, str(error))
 
     def send_more(self) -> bool:
-        """Read and send until enough data is in flight. Returns whether a program has yet to deliver more."""
+        """Read and send until enough data is in flight. Returns whether a program still has more data to deliver."""
         for host, transfer in list(self._transfers.items()):
             try:
                 while transfer.program and transfer.needs_data and (frame := transfer.program.frame(READ_S)):

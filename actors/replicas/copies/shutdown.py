@@ -8,11 +8,13 @@ from ...copies.orders import PoolOrder, PoolStatus
 from ...messages import Message
 
 MAX_NOTICE_MS = 10_000
-"""Without a leader, or with one of an older version, no handover begins, and only the targets learn of the shutdown."""
+"""How long a shutdown waits for a handover to begin. Without a leader, or with a leader of an older version, none
+begins, and only the targets learn of the shutdown."""
 
 
 class MachineStops(Message, frozen=True, kw_only=True):
-    """From this process to its Engine, which calls `then` once no pool needs this host any longer."""
+    """Tells the Engine that its machine is shutting down. The Engine calls `then` once no pool needs this host any
+    longer."""
 
     then: Callable[[], object]
 

@@ -118,7 +118,8 @@ def engine_health(
 
 
 def _is_held_by_own_replica(status: PortStatus, replicas: Iterable[DesiredReplica]) -> bool:
-    """Check whether the port still has the mode `host` in an older replica, which serves it until it is replaced."""
+    """Check whether an older replica of the same service still publishes this port with the mode `host`, and so serves
+    it until it is replaced."""
     return any(
         (port.mode, port.published, port.protocol) == ("host", status.port.published, status.port.protocol)
         for replica in replicas
@@ -145,7 +146,8 @@ def replica_view(
     checks: HealthChecks,
     used: ReplicaUsage | None = None,
 ) -> dict[str, Any]:
-    """What the log does not contain about a replica, ready for JSON. `used` is the last measurement."""
+    """Describe the details of a replica that the log does not contain, ready for JSON. `used` is the last
+    measurement."""
     view: dict[str, Any] = {"runtime": wanted.kind}
     if wanted.kind == "container":
         view["image"] = wanted.image or wanted.spec.image

@@ -15,13 +15,13 @@ from ..volumes.storage import EngineStorage
 
 PRUNE_S = 600.0
 PRUNE_AGAIN_S = 30.0
-"""The delay if there was no leader to say which slots exist."""
+"""The delay until the next attempt, if there was no leader to say which slots exist."""
 PRUNE_SOON_S = 3.0
 """The delay after the removal of a replica until unused networks are removed."""
 
 
 class Cleanup:
-    """Part of an Engine. `is_busy` says whether replicas are being created or removed."""
+    """The part of an Engine that schedules cleanups. `is_busy` says whether replicas are being created or removed."""
 
     def __init__(
         self,
@@ -50,8 +50,8 @@ class Cleanup:
         return True
 
     def replica_removed(self, replica: ObservedReplica) -> None:
-        """Schedule a cleanup. The networks of a stack that was stopped go at once, because Docker Compose cannot start
-        the project while they exist."""
+        """Schedule a cleanup after a replica was removed. If its whole stack was stopped, the networks are removed at
+        once, because Docker Compose cannot start the project while they exist."""
         was_stopped = self._stopped.pop(replica.id, False)
         is_last = was_stopped and all(wanted.stack != replica.stack for wanted in self._table.wanted.values())
         self._run_within(0.0 if is_last else PRUNE_SOON_S)

@@ -1,4 +1,4 @@
-"""Gets along with users who type the commands of Docker and Compose."""
+"""Lets an Engine coexist with users who run Docker and Compose commands by hand."""
 
 from __future__ import annotations
 
@@ -20,15 +20,17 @@ class Held:
 
 
 class ComposeHabits:
-    """Part of an Engine. It only concerns stacks whose containers are like Compose's."""
+    """The part of an Engine that respects what users do with Docker and Compose. It only concerns stacks whose
+    containers are like Compose's."""
 
     def __init__(self, table: ReplicaTable, calls: RuntimeCalls) -> None:
         self._table = table
         self._calls = calls
         self.services: Mapping[str, int] = {}
-        """How many replicas of each service should run here under Compose's names. The runtime looks for rivals."""
+        """How many replicas of each service should run here under Compose's names. The runtime looks for their rivals:
+        the containers with which Docker Compose runs the same services."""
         self._searched_services: Mapping[str, int] = {}
-        """The services for which it did so in the last list."""
+        """The services whose rivals the runtime looked for in the last list."""
         self.strays: tuple[ComposeStray, ...] = ()
         self._rivals: Mapping[str, ComposeRival] = {}
 
@@ -67,8 +69,8 @@ class ComposeHabits:
             then(Held())
 
     def yields_ports(self, wanted: DesiredReplica) -> bool:
-        """Check whether the ports of a replica have to be free for Compose. That creates its container before it stops
-        ours, and starts it at once afterwards."""
+        """Check whether the ports of a replica have to be released for Compose. Compose creates its container before it
+        stops ours, and starts the new container immediately afterwards."""
         rival, current = self.find_rival(wanted), self._table.tracked[wanted.key].current
         if current is not None and current.state == "running":
             return rival is not None and not rival.is_running

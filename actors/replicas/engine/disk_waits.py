@@ -1,7 +1,7 @@
-"""Keeps a replica that a full or read-only disk refuses from counting as a failure of its service or its release.
+"""Handles replicas that cannot start because a disk is full or read-only, without failing their service or release.
 
-Its task is handed back once, by which time the leader knows of the disk and prefers another host. If the slot returns
-anyway, for example because its data is here, the replica is tried again until the disk takes it.
+Such a task is handed back once, by which time the leader knows of the disk and prefers another host. If its slot
+returns anyway, for example because its data is here, the replica is tried again until the disk takes it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from ...system import Context
 from ..replica_table import ReplicaTable
 
 WAIT_S = 6.0
-"""Long enough for a fault to become a condition of this host."""
+"""How long a task waits before it is handed back. This is long enough for the fault to become a condition of this
+host."""
 FORGET_S = 60.0
 """A slot that returns after this time is handed back again."""
 
@@ -31,7 +32,7 @@ class _Wait:
 
 
 class DiskWaits:
-    """Part of an Engine."""
+    """The part of an Engine that lets replicas wait for a full or read-only disk."""
 
     def __init__(self, context: Context, table: ReplicaTable, refresh: Callable[[], None]) -> None:
         self._context = context

@@ -78,22 +78,23 @@ __all__ = ["Engine", "NodesHere", "ReplicaStates", "RunReplicas"]
 WORKERS = 10
 POLL_S = 1.0
 RESTING_POLL_S = 8.0
-"""The interval of lists once all replicas run, and nothing has happened for CALM_S. Runtimes that cannot rule out
+"""The interval between lists once all replicas run, and nothing has happened for CALM_S. Runtimes that cannot rule out
 changes still cause a list every second, see `Runtime.events`."""
 CALM_S = 10.0
 
 Obstacle = Cause | Held
 StartCheck = Callable[[Callable[[Obstacle | None], None]], None]
-"""Passes on why a replica must not start, or None. It may ask the engine first."""
+"""A check before a start. It calls its argument with the reason why the replica must not start, or with None. It may
+ask the engine first."""
 
 
 class _Look(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: read the list again."""
+    """A timer: read the list again."""
 
 
 class Engine(Actor):
-    """Runs all replicas of one kind in this process. An engine that belongs to single nodes is lost after it has been
-    silent for `lost_after_s`, and so are these nodes."""
+    """Runs all replicas of one kind in this process. If the engine belongs to particular nodes instead of the whole
+    host, it counts as lost once it has been silent for `lost_after_s`, and so do these nodes."""
 
     mailbox_capacity = 50_000
 
@@ -114,7 +115,7 @@ class Engine(Actor):
         self._is_known = False
         """Whether the engine has ever returned a list."""
         self._active_ns = 0
-        """When something last happened, or was waited for."""
+        """When something last happened, or the engine was last waiting for something."""
         self._is_listing = False
         self._lists_again = False
         self._pace = ListPace()
@@ -365,7 +366,7 @@ class Engine(Actor):
         self._request_list()
 
     def _request_list(self) -> None:
-        """Request the list, once at a time and not too often."""
+        """Request the engine's list, with at most one request in progress, and at a limited rate."""
         if self._is_listing:
             self._lists_again = True
             return
@@ -384,8 +385,8 @@ class Engine(Actor):
         self.calls.run(Runtime.observe, routing, self._habits.services, lane="list", then=self._receive_list)
 
     def _decide_routing(self) -> Routing:
-        """Collect what decides where the names of services lead. The parts replace these mappings, and never change
-        them, so workers can read them."""
+        """Collect the data that decides which replicas the names of services resolve to. The parts replace these
+        mappings instead of modifying them, so workers can read them safely."""
         return Routing(
             decided_ns=self.context.now_ns(),
             health=self._monitor.health,
@@ -423,8 +424,8 @@ class Engine(Actor):
         )
 
     def _follow_outage(self) -> None:
-        """Take replicas out of service that do not answer, or should no longer run. Without any list, the proxy knows
-        more about them than this actor."""
+        """During an outage, take replicas out of service that do not answer, or should no longer run. If no list has
+        ever arrived, the ports are left alone, because the proxy then knows more about the replicas than this actor."""
         if self._is_known or self.table.is_lost:
             self._ports.publish()
         self.report()
@@ -583,8 +584,8 @@ class Engine(Actor):
     # -- stopping and removing a replica ---------------------------------------------------------------------
 
     def _may_stop(self, replica: ObservedReplica) -> bool:
-        """Check whether a replica can be stopped without anybody noticing. A check may begin what it waits for, and
-        is only asked once those above it have passed."""
+        """Check whether a replica can be stopped without anybody noticing. Each check may itself start the work that it
+        waits for, so it only runs once the checks above it have passed."""
         checks = (
             # It has had the time to finish a migration with which it has failed its release.
             self._monitor.failed_starts.may_stop,
@@ -653,7 +654,8 @@ class Engine(Actor):
         return done
 
     def _end_call(self, key: ReplicaKey, *, has_run: bool) -> None:
-        """Release a task, and read the list. A replica that was started has run, even if it ends before that list."""
+        """Mark a task as no longer busy, and request a new list. `has_run` records that its replica was started, in
+        case it ends before that list."""
         self._busy.pop(key, None)
         self._writers.finish_start(key)
         if has_run and key in self.table.wanted:

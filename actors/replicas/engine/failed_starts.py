@@ -38,14 +38,14 @@ class _FailedStart(msgspec.Struct, kw_only=True):
     port: int
     until_ns: int
     newest_task: int
-    """Of the tasks that were assigned when it failed. Any later task may be its successor."""
+    """The newest task that was assigned when the replica failed. Any later task may be its successor."""
     port_due_ns: int | None = 0
     """None while the port is being checked."""
     is_over: bool = False
 
 
 class FailedStarts:
-    """Part of a ReplicaMonitor."""
+    """The part of a ReplicaMonitor that tracks the replicas which may finish their start after a failed release."""
 
     def __init__(
         self,
@@ -61,7 +61,7 @@ class FailedStarts:
         self._checks = checks
         self._refresh = refresh
         self.starts: dict[str, _FailedStart] = {}
-        """By the engine's ID, for as long as the replicas run."""
+        """The failed starts by the engine's ID of their replicas, for as long as these run."""
 
     def let_finish(self, replica: ObservedReplica, *, check: Healthcheck | None = None, port: int = 0) -> bool:
         """Grant more time to a replica that has failed before it was ever ready. Returns whether it gets any."""

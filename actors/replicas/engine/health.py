@@ -37,7 +37,8 @@ class _Checked(msgspec.Struct, kw_only=True):
 
 
 class HealthChecks:
-    """The health checks of all replicas in an engine, by its ID. Times are in nanoseconds of the caller's clock."""
+    """The health checks of all replicas in an engine, by the engine's ID of each replica. Times are in nanoseconds of
+    the caller's clock."""
 
     def __init__(self) -> None:
         self._checked: dict[str, _Checked] = {}

@@ -19,7 +19,8 @@ _Slot = tuple[str, str, int, int]
 
 
 class KeptContainers:
-    """Part of an Engine. `store_output` stores the output of a task whose container is kept, and then calls back."""
+    """The part of an Engine that keeps containers for reuse. `store_output` stores the output of a task whose container
+    is kept, and then calls back."""
 
     def __init__(
         self,
@@ -33,7 +34,7 @@ class KeptContainers:
         self._is_fenced = is_fenced
         self._store_output = store_output
         self._kept: dict[str, ObservedReplica] = {}
-        """By ID, as the engine has listed them."""
+        """The kept containers by ID, as the engine has listed them."""
         self._ended: set[tuple[str, ReplicaKey]] = set()
         """The containers that were seen to have ended. If one of them runs, somebody has started it again."""
         self._dismissed: set[str] = set()
@@ -42,7 +43,8 @@ class KeptContainers:
         self._rejoining: set[_Slot] = set()
         """The slots whose containers still run in a network that has ended."""
         self._first_versions: dict[tuple[str, str, int], int] = {}
-        """For the versions of services that are restarting in place, the one that stands for all of them."""
+        """Maps each version of a service that is restarting in place to the first of these versions, which represents
+        all of them."""
         self._is_stored: dict[tuple[str, ReplicaKey], bool] = {}
         """Whether the output of the last task of each kept container has been stored."""
 
@@ -142,8 +144,8 @@ class KeptContainers:
         return self._kept.get(id)
 
     def is_ending(self, wanted: DesiredReplica) -> bool:
-        """Check whether the container that a task will get has yet to stop. The leader does not wait for that if the
-        previous task has ended with its network."""
+        """Check whether the container that a task will reuse is still running. The leader does not wait for it to stop
+        if the previous task has ended because its network did."""
         return wanted.is_kept and self._slot_of(wanted) in self._rejoining
 
     def is_storing(self, id: str) -> bool:
@@ -155,7 +157,8 @@ class KeptContainers:
         self._resuming[id] = wanted
 
     def note_stop(self, container: ObservedReplica) -> None:
-        """Dismiss a container that is being stopped, unless its service restarts, or the one whose network it has."""
+        """Dismiss a container that is being stopped, so that it is not reused. It is kept if its service is restarting,
+        or if the service whose network it shares is."""
         own = self._slot_of(container)
         next_versions = [slot[-1] for slot in self._list_kept_slots() if self._with_first_version(slot) == own]
         is_restart = any(version != container.version for version in next_versions)

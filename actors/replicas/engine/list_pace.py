@@ -1,4 +1,4 @@
-"""Limits how often an Engine reads its list, which costs the engine as much as a tenth of a start.
+"""Limits how often an Engine reads its list. One list costs the engine as much as a tenth of a replica's start.
 
 The limit is an average. Each step towards a start waits for a list, so a few lists may follow each other at once.
 """
@@ -9,7 +9,8 @@ from ...units import NS_PER_MS
 
 MIN_INTERVAL_MS = 50
 INTERVAL_PER_REPLICA_MS = 0.5
-"""Longer lists take more time, so this applies to more than a hundred replicas."""
+"""The interval grows by this much per replica, because longer lists take more time. It exceeds the minimum from about a
+hundred replicas on."""
 MAX_AHEAD_MS = 250
 """How much earlier a list may be read than with even intervals."""
 
@@ -20,7 +21,7 @@ class ListPace:
     def __init__(self) -> None:
         self.interval_ns = MIN_INTERVAL_MS * NS_PER_MS
         self._even_ns = 0
-        """When the next list would be allowed if all had kept the interval."""
+        """When the next list would be allowed if all lists so far had been evenly spaced."""
 
     def wait_ns(self, now_ns: int) -> int:
         """Return the time until the next list is allowed."""

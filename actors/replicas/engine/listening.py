@@ -1,8 +1,8 @@
-"""Follows whether running replicas listen on their published TCP ports, and on the ports that the user's Traefik uses.
+"""Tracks whether running replicas listen on their published TCP ports, and on the ports that the user's Traefik uses.
 
-A replica is checked from its start until it does, and again whenever the proxy could not connect to one of its service.
-Without a health check, the new replicas of a service with a canary only get clients once they listen.
-A published port that an earlier version had open is never taken for an unused one.
+A replica is checked from its start until it listens, and again whenever the proxy could not connect to a replica of its
+service. Without a health check, the new replicas of a service with a canary only get clients once they listen. A
+published port that an earlier version had open is never mistaken for an unused one.
 """
 
 from __future__ import annotations
@@ -31,20 +31,20 @@ _MAX_SERVICES = 1_000
 _MIN_PAUSE_S, _PAUSE_SHARE = 0.05, 0.05
 """While a replica is awaited, the time between two checks is this share of its age, up to `_SOON_S`."""
 MAX_START_S = 120.0
-"""How long a replica is awaited."""
+"""How long to wait for a replica to listen."""
 MAX_OTHER_PORTS_S = 30.0
-"""How long a replica is still awaited once it listens on some of its ports, or only on 127.0.0.1."""
+"""How long to wait for a replica that listens on only some of its ports, or only on 127.0.0.1."""
 
 
 class _CheckPorts(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine itself: the ports of an awaited replica are due."""
+    """The Engine's timer for checking the ports of a replica that it is waiting for."""
 
 
 class _Watched(msgspec.Struct, kw_only=True):
     ports: tuple[int, ...]
     began_ns: int
     last_check: PortCheck
-    """Before the first check, all ports count as closed."""
+    """The result of the last check. Before the first check, all ports count as closed."""
     due_ns: int | None
     """None if no check is needed."""
     closed_ns: int | None = None
@@ -54,7 +54,7 @@ class _Watched(msgspec.Struct, kw_only=True):
 
 
 class ListeningReplicas:
-    """Part of an Engine."""
+    """The part of an Engine that checks whether replicas listen on their ports."""
 
     def __init__(self, context: Context, table: ReplicaTable, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
         self._context = context
@@ -73,7 +73,8 @@ class ListeningReplicas:
         return isinstance(message, _CheckPorts)
 
     def find_awaited_port(self, seen: ObservedReplica) -> int:
-        """Return a port that keeps clients from a running replica without a health check, or 0."""
+        """Return a port that a running replica without a health check must open before it gets clients, or 0 if there
+        is none."""
         wanted = self._table.wanted[seen.key]
         if not self._is_awaited(wanted) or not _has_ports(seen):
             return 0
@@ -129,7 +130,8 @@ class ListeningReplicas:
         return not (self._table.tracked[wanted.key].was_healthy or self._gets_clients(wanted))
 
     def _was_open(self, wanted: DesiredReplica, port: int) -> bool:
-        """Check whether an earlier version listened behind the published port that leads to this one."""
+        """Check whether an earlier version listened behind the published port that now routes to this port of the
+        replica."""
         opened_by = self._opened_by.get((wanted.key.cluster, wanted.number), {})
         return opened_by.get(_published_as(wanted, port), wanted.version) < wanted.version
 
@@ -156,8 +158,8 @@ class ListeningReplicas:
         )
 
     def redirect_default_ports(self, replicas: Iterable[ObservedReplica]) -> list[ObservedReplica]:
-        """Return the engine's list, with the default port of domains leading to the image's port where only that is
-        open. Replicas that are not in the list are forgotten."""
+        """Return the engine's list, redirecting the default port of domains to the image's port for replicas that only
+        listen on the latter. Replicas that are not in the list are forgotten."""
         before, self._watched = self._watched, {}
         redirected = []
         for replica in replicas:
@@ -194,8 +196,8 @@ class ListeningReplicas:
         return any(watched.last_check.closed for watched in self._watched.values())
 
     def doubt(self, services: Collection[tuple[str, str]]) -> None:
-        """Check the replicas of these services again, because the proxy could not connect to one. Each service comes
-        with its cluster."""
+        """Check the replicas of these services again, because the proxy could not connect to one. `services` are pairs
+        of a cluster and a service."""
         if not services:
             return
         now_ns = self._context.now_ns()
@@ -291,5 +293,5 @@ def _gets_visitors(wanted: DesiredReplica, seen: ObservedReplica, port: int) -> 
 
 
 def _default_port(wanted: DesiredReplica) -> int:
-    """Return the port that a domain leads to only because nothing names another. 0 if there is none."""
+    """Return the default port of domains if a domain uses it because no port is specified, and otherwise 0."""
     return DEFAULT_PORT.target if 0 in wanted.domain_ports else 0

@@ -1,7 +1,7 @@
-"""Talks to the drivers in the members of databases with standbys: passes orders on, and reports how they are.
+"""Talks to the drivers in the members of databases with standbys: passes orders on, and reports their status.
 
-A member is asked as soon as it runs, even before its node has assignments. The name of a database therefore leads to
-its primary again after a restart of this program, whether or not the cluster has a leader.
+A member is asked as soon as it runs, even before its node has assignments. After a restart of this program, the name of
+a database therefore resolves to its primary again, whether or not the cluster has a leader.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ MAX_LINE_BYTES = 1 << 20
 
 
 class _News(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine itself: the driver in this container has written something, or the connection has ended."""
+    """Tells the Engine that the driver in this container has written something, or that the connection has ended."""
 
     id: str
 
@@ -50,7 +50,7 @@ class _Driver:
         self.has_served = False
         """Whether it has been the primary, or a standby that streams."""
         self.mount = ""
-        """The innermost one that contains its data."""
+        """The innermost mount that contains the member's data."""
         self.heard_ns = context.now_ns()
         self._order: MemberOrder | None = None
         self._end: OpenEnd | None = None
@@ -101,7 +101,7 @@ class _Driver:
 
 
 class EngineMembers:
-    """Part of an Engine."""
+    """The part of an Engine that keeps the connections to the drivers of database members."""
 
     def __init__(
         self, context: Context, runtime: Runtime | SimulatedEngine, table: ReplicaTable, refresh: Callable[[], None]
@@ -144,7 +144,7 @@ class EngineMembers:
 
     @property
     def has_drivers(self) -> bool:
-        """Whether there are members here, whose broken connections each list repairs."""
+        """Whether any members run here. Their broken connections are repaired with each list."""
         return bool(self._drivers)
 
     def has_served(self, id: str) -> bool:
@@ -176,8 +176,9 @@ class EngineMembers:
         return ranks != before
 
     def _report(self, place: Place) -> None:
-        """Report the members of a node, unless the engine is away. They are presumed to run until the first list,
-        which takes seconds if it replaces the connector: silence would then cause an election."""
+        """Report the members of a node, unless the engine does not respond. Until the first list arrives, members are
+        presumed to run. That list takes seconds if it replaces the connector, and reporting nothing for so long would
+        cause an election."""
         assigned = self._table.assignments.get(place)
         if assigned is None or self._table.away:
             return

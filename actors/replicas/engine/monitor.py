@@ -29,12 +29,12 @@ LATE_S = 1.0
 
 
 class _Check(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine itself: a health check is due."""
+    """The Engine's timer for the next health check."""
 
 
 class ReplicaMonitor:
-    """Part of an Engine. `pauses` says how often backups have paused a replica. `has_served` takes the place of health
-    checks for the members of databases with standbys."""
+    """The part of an Engine that decides the states of replicas. `pauses` says how often backups have paused a replica.
+    `has_served` takes the place of health checks for the members of databases with standbys."""
 
     def __init__(
         self,

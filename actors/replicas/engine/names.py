@@ -21,7 +21,7 @@ RETRY_S = 30.0
 
 
 class ContainerNames:
-    """Part of an Engine."""
+    """The part of an Engine that renames containers."""
 
     def __init__(self, context: Context, table: ReplicaTable, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
         self._context = context
@@ -31,7 +31,7 @@ class ContainerNames:
         self._holders: dict[str, ObservedReplica] = {}
         """The replicas of the last list, by their names."""
         self._in_progress: dict[str, str] = {}
-        """The names that are being given, each with the ID of the container that had it, if any."""
+        """The names that are being assigned, each with the ID of the container that had it before, if any."""
         self._failed_ns: dict[tuple[str, str, str], int] = {}
         """When renamings have failed, by (ID, name, ID of the container that had it)."""
 
@@ -50,8 +50,8 @@ class ContainerNames:
                 self._give_name(replica.id, name, holder)
 
     def free_name(self, wanted: DesiredReplica, then: Callable[[], None]) -> None:
-        """Take the name of a replica that is about to be created from its predecessor, because programs and logging
-        drivers read it at their start. If that fails, the replica gets the name once it runs."""
+        """Free the name of a replica that is about to be created, by renaming its predecessor. Programs and logging
+        drivers read the name when they start. If that fails, the replica gets the name once it runs."""
         name = public_name(wanted)
         holder = self._holders.get(name)
         if holder is not None and name not in self._in_progress and _is_predecessor(holder, wanted):

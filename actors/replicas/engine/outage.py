@@ -21,12 +21,12 @@ CHECK_S = 1.0
 
 
 class _CheckSilence(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine itself, while a request for the list has no answer."""
+    """The Engine's timer while a request for the list has no answer."""
 
 
 class Outage:
-    """Part of an Engine. One that belongs to single nodes is lost after `lost_after_s`, and so are these nodes.
-    `on_check` is called every second while the engine does not respond."""
+    """The part of an Engine that detects outages. An engine that belongs to particular nodes counts as lost after
+    `lost_after_s`, and so do these nodes. `on_check` is called every second while the engine does not respond."""
 
     def __init__(
         self,
@@ -55,7 +55,7 @@ class Outage:
         self._worker = ""
 
     def expect_list(self) -> None:
-        """Start to count, because the list was requested."""
+        """Start measuring how long the engine is silent, because its list was requested."""
         if self._silent_since_s is None:
             self._silent_since_s, self._answered_s = self._context.now(), self._runtime.answered_s
             self._timer = self._context.after(CHECK_S, _CheckSilence())
@@ -88,7 +88,7 @@ class Outage:
         return True
 
     def report_for(self, assigned: RunReplicas) -> EngineOutage | None:
-        """Describe the outage for the leader of a node, once it has lasted."""
+        """Describe the outage for the leader of a node. Returns None until it has lasted for BROKEN_AFTER_S."""
         if not self._is_broken:
             return None
         running = [

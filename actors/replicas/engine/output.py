@@ -20,19 +20,20 @@ from ..runtime_calls import Lane, RuntimeCalls
 
 MAX_READINGS = 100
 PATIENCE_S = 3.0
-"""If a page takes longer, an empty one tells the front door that this engine is still reading."""
+"""If a page takes longer than this, an empty page is sent to tell the front door that this engine is still reading."""
 IDLE_S = 120.0
 """A reading ends if nobody asks for its next page for this long."""
 
 
 class _Late(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: the worker or the client of a reading has taken too long."""
+    """A timer: the worker or the client of a reading has taken too long."""
 
     reading: str
 
 
 class _Reading(msgspec.Struct, kw_only=True):
-    """While it has no `page`, a worker is reading one, and a `question` may be waiting for it."""
+    """One client's progress through the output. While `page` is None, a worker is reading the next page, and a
+    `question` may be waiting for it."""
 
     name: str
     number: int
@@ -43,7 +44,7 @@ class _Reading(msgspec.Struct, kw_only=True):
 
 
 class EngineOutput:
-    """Part of an Engine."""
+    """The part of an Engine that reads and stores the output of replicas."""
 
     def __init__(self, context: Context, table: ReplicaTable, calls: RuntimeCalls) -> None:
         self._context = context
@@ -52,7 +53,8 @@ class EngineOutput:
         self._last_output = LastOutput()
         self._replicas: tuple[ObservedReplica, ...] = ()
         self._wanted: dict[str, DesiredReplica] = {}
-        """The last task of each replica by ID, which it is still named after when it has ended."""
+        """The last task of each replica, by the engine's ID. A replica that has ended is still named after that
+        task."""
         self._readings: dict[str, _Reading] = {}
         self._last_number = 0
 

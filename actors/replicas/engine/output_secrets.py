@@ -8,7 +8,8 @@ from ...state.specs.secrets_in_text import secrets_of, without_secrets
 
 
 def without_own_secrets(reason: str, separator: str, replica: DesiredReplica | None) -> str:
-    """The output follows the first `separator`. What precedes it is our own text, which stays recognizable."""
+    """Remove a replica's secrets from the output in `reason`, which follows the first `separator`. The part before the
+    separator is our own text, and is left unchanged so that it stays recognizable."""
     what, _, output = reason.partition(separator)
     if not output:
         return reason

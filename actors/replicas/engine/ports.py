@@ -20,15 +20,18 @@ from .compose_habits import ComposeHabits
 from .listening import ListeningReplicas
 
 KNOWN_S = 5.0
-"""After a start, how long published ports wait for the other nodes once the first has reported what it should run."""
+"""After a start, how long published ports wait for the assignments of the other nodes, once the first node has reported
+its own."""
 FIRST_KNOWN_S = 60.0
-"""How long ports wait for the first report, which needs a leader. Until then, other engines cannot close theirs."""
+"""How long ports wait for the first node's assignments, which need a leader. Until then, other engines cannot close
+their ports."""
 ALIAS_S = 5.0
-"""After a rollback, how long the port of the failed version stays open, until the web servers have left it."""
+"""After a rollback, how long the port of the failed version stays open, so that the web servers have time to stop using
+it."""
 
 
 class EnginePorts:
-    """Part of an Engine."""
+    """The part of an Engine that publishes the ports of its replicas."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""A replica with data of its own replaces the previous one in its slot, and starts only after that has ended.
+"""Ensures that a replica with data of its own only starts after the previous replica in its slot has ended.
 
 The leader waits for this, too, but not for replicas of nodes that do not respond. If such a node shares the engine with
 others, its replicas are still running, and two databases would write to the same files.
@@ -17,7 +17,7 @@ Slot = tuple[str, str, int]
 
 
 def without_superseded(wanted: Mapping[ReplicaKey, DesiredReplica]) -> dict[ReplicaKey, DesiredReplica]:
-    """Leave out the replicas that have a successor. Their nodes do not know that yet."""
+    """Leave out the replicas that already have a successor, although their own nodes still list them."""
     last: dict[Slot, int] = {}
     for key, replica in wanted.items():
         if _writes_alone(replica):
@@ -63,6 +63,6 @@ def _slot_of(wanted: DesiredReplica) -> Slot:
 
 
 def _writes_alone(wanted: DesiredReplica) -> bool:
-    """Check whether a replica needs its data for itself. Runs of a cron service may overlap, and have the same
-    slots."""
+    """Check whether a replica needs exclusive access to its data. Cron services are exempt, because their runs may
+    overlap and use the same slots."""
     return not wanted.spec.is_cron and any(map(is_written_alone, wanted.spec.volumes))

@@ -42,11 +42,12 @@ from .ports import EnginePorts
 from .removed_clusters import RemovedClusters
 
 MEASURED_S = 60.0
-"""After this time, a measurement says nothing about the present. While there is a leader, it repeats them."""
+"""A measurement is considered stale after this time. While there is a leader, it requests new measurements
+regularly."""
 
 
 class EngineQuestions:
-    """Part of an Engine."""
+    """The part of an Engine that answers questions."""
 
     def __init__(
         self,
@@ -252,8 +253,8 @@ class EngineQuestions:
         self._calls.run(Runtime.host_access, lane="read", then=done)
 
     def _block_traffic(self, order: BlockTraffic) -> None:
-        """Take this host off the network for a drill. No answer could leave afterwards, so a trial is answered
-        first."""
+        """Take this host off the network for a drill. No answer could be sent afterwards, so the request is answered
+        first, with the result of a dry run."""
         request, context = order.request, self._context
         published = [port.published for wanted in self._table.wanted.values() for port in wanted.spec.ports]
         ports = (*order.outage.closed_ports, *published, *[port.number for port in self._ports.statuses])

@@ -19,8 +19,8 @@ from ..replica_table import ReplicaTable
 
 
 class RemovedClusters:
-    """Part of an Engine. `list_busy` returns the tasks that the last list may not show correctly, because they had a
-    call in progress."""
+    """The part of an Engine that ends the replicas of removed clusters. `list_busy` returns the tasks that the last
+    list may not show correctly, because they had a call in progress."""
 
     def __init__(self, context: Context, table: ReplicaTable, list_busy: Callable[[], Iterable[ReplicaKey]]) -> None:
         self._context = context

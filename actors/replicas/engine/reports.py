@@ -35,7 +35,7 @@ from .start_evidence import StartEvidence
 
 
 class AgentReports:
-    """Part of an Engine."""
+    """The part of an Engine that reports to the agents."""
 
     def __init__(
         self,

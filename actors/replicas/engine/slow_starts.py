@@ -18,8 +18,8 @@ _Version = tuple[str, str, int]
 
 
 class SlowStarts:
-    """How long the next replica of each version may take. Unknown after a restart of this program, and then learned
-    again."""
+    """Remembers how long the next replica of each version may take to start. The times are lost when this program
+    restarts, and are then learned again."""
 
     def __init__(self) -> None:
         self._allowed_s: dict[_Version, float] = {}

@@ -22,7 +22,8 @@ from ..runtime_calls import RuntimeCalls
 from .listening import ListeningReplicas
 
 MAX_FIRST_START_S = 3_600.0
-"""A database that has run for this long without a port has none, as when its clients use a Unix socket."""
+"""A database that has run for this long without opening a port is assumed to need none, as when its clients use a Unix
+socket."""
 UNSEEN_START_S = 5.0
 """If the sockets of a database cannot be seen, as on another machine, it has started once it has run for this long."""
 _MIN_PAUSE_S, _MAX_PAUSE_S, _PAUSE_SHARE = 0.1, 5.0, 0.05
@@ -30,7 +31,7 @@ _MIN_PAUSE_S, _MAX_PAUSE_S, _PAUSE_SHARE = 0.1, 5.0, 0.05
 
 
 class _CheckDatabase(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine itself: look at the sockets of this replica again."""
+    """The Engine's timer for checking the sockets of this replica again."""
 
     id: str
 
@@ -41,7 +42,7 @@ class _FirstStart(msgspec.Struct, kw_only=True):
 
 
 class StartEvidence:
-    """Part of an Engine."""
+    """The part of an Engine that watches sites and new databases until they listen."""
 
     def __init__(
         self,

@@ -17,7 +17,7 @@ from ..runtime_calls import RuntimeCalls
 
 
 class StartGuard:
-    """Part of a ReplicaMonitor."""
+    """The part of a ReplicaMonitor that decides which unhealthy replicas must be left running."""
 
     def __init__(self, context: Context, table: ReplicaTable, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
         self._context = context

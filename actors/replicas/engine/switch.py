@@ -37,7 +37,7 @@ PATIENCE_S = 4.0
 
 
 class _Late(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: answer this question without the missing engines."""
+    """A timer: answer this question without the missing engines."""
 
     ref: int
 

@@ -18,13 +18,14 @@ from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 
 SETTLE_S = 4.0
-"""Traefik applies a change up to 2 s late (`providersThrottleDuration`). The rest is for requests in progress."""
+"""How long a replica keeps running after it has left Traefik. Traefik applies a change up to 2 s late
+(`providersThrottleDuration`), and the remaining time is for requests in progress."""
 MAX_WAIT_S = 120.0
-"""How long a replica keeps running if Traefik gets no other one."""
+"""How long an old replica keeps running if Traefik has no other replica to route to."""
 
 
 class TraefikHealth:
-    """Part of an Engine."""
+    """The part of an Engine that sets the health which Traefik sees for each container."""
 
     def __init__(self, context: Context, table: ReplicaTable, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
         self._context = context
@@ -38,7 +39,7 @@ class TraefikHealth:
         """The latest time at which each waiting container will be stopped, by container ID."""
 
     def listed(self, listing: Listing) -> None:
-        """Show which replicas are ready for requests."""
+        """Mark each running replica as healthy or not, depending on whether it is ready for requests."""
         if self._shown or self._stops_ns:
             running = {replica.id for replica in listing.replicas if replica.state == "running"}
             self._shown = {id: is_healthy for id, is_healthy in self._shown.items() if id in running}

@@ -32,11 +32,11 @@ class MayHaveChanged(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _StepDone(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: the delay of the simulated engine is over."""
+    """A timer: the delay of the simulated engine is over."""
 
 
 class _Watch(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: wait for the next event."""
+    """The watcher's message to itself to wait for the next event."""
 
 
 class EngineWorker(Actor):

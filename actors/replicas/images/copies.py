@@ -29,7 +29,8 @@ _Copy = tuple[WantedImage, Progress, Done]
 class ImageCopies:
     """The part of `ImageSources` that copies images.
 
-    It gets one image of each name at a time, so the second of two replicas that need the same one finds it here.
+    It fetches only one image of each name at a time, so if two replicas need the same image, the second finds it
+    already here.
     """
 
     def __init__(
@@ -104,8 +105,8 @@ class ImageCopies:
         return None
 
     def _others(self) -> tuple[str, ...]:
-        """List the engines to ask for images. Whoever controls a worker must not be able to choose what runs on other
-        hosts."""
+        """List the engines to ask for images. Worker hosts are left out, because whoever controls a worker must not be
+        able to choose what runs on other hosts."""
         context = self._context
         name = engine_actor(self._kind)
         own = (name,) if context.name != name and context.is_alive(name) else ()
@@ -143,5 +144,6 @@ class ImageCopies:
 
 
 def _mark(*parts: object) -> str:
-    """Derive a name from these parts. Equal parts give the same name, but a different one after a restart."""
+    """Derive a name by hashing these parts. Equal parts give the same name, so a name that must differ after a restart
+    has to include the time."""
     return sha256(repr(parts).encode()).hexdigest()[:16]

@@ -119,7 +119,7 @@ class EngineImages:
 
     @property
     def is_preparing(self) -> bool:
-        """Whether the leader waits to hear of the image of a version that may run here soon."""
+        """Whether the leader is still waiting for the status of an image whose version may run here soon."""
         return not all(tuple(self._status_of(replica)) for replica in self._table.upcoming())
 
     def mark_used(self) -> None:
@@ -153,8 +153,8 @@ class EngineImages:
         return (*self._inventory.list_statuses(assigned.cluster), *upcoming)
 
     def _status_of(self, replica: DesiredReplica) -> Iterator[ImageStatus]:
-        """Report whether a version that will run here soon has its image on this machine. Nothing while it is being
-        pulled."""
+        """Yield the status of the image for a version that will run here soon: either it is on this machine, or there
+        is a problem. Yields nothing while the image is being pulled."""
         image = self.keeper.image_here(replica)
         refusal = self.keeper.refusal(replica)
         if image is not None:

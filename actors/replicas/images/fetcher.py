@@ -26,8 +26,8 @@ _SILENCE_S = 20.0
 
 
 class FetchStatus(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine: how far the ImageFetcher `fetcher` is. Once it has ended, the image with the ID `image` is here.
-    If this is empty, `problem` says why, or no engine has the image."""
+    """Reports the progress of the ImageFetcher `fetcher` to the Engine. Once it has ended, `image` is the ID of the
+    image that is now here. If `image` is empty, `problem` says why, or is empty too if no engine has the image."""
 
     fetcher: str
     done: int = 0
@@ -49,16 +49,16 @@ class _FoundImage(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class _Choose(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: go on without the engines that have not answered."""
+    """A timer: continue without the engines that have not answered."""
 
 
 class _Look(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: report, and notice if the other host is silent."""
+    """A timer: report the progress, and check whether the other host is silent."""
 
 
 class ImageFetcher(VolumeReceiver):
     """Gets the image for the actor `engine` from one of the engines `others`. If they have different images with the
-    same name, the newest is meant."""
+    same name, the newest is chosen."""
 
     def __init__(
         self, engine: str, runtime: Runtime | SimulatedEngine, wanted: WantedImage, others: tuple[str, ...]
@@ -227,8 +227,8 @@ class ImageFetcher(VolumeReceiver):
         self._try_next()
 
     def _end(self, image: str = "") -> None:
-        """Report the result. After a success, it is the sender that ends this actor, because it may not know yet that
-        everything has arrived."""
+        """Report the result. After a success, this actor keeps running until the sender stops it, because the sender
+        may not know yet that everything has arrived."""
         self._is_over = True
         self._tell(has_ended=True, image=image, problem="" if image else self._problem)
         if not image:

@@ -1,4 +1,4 @@
-"""Tells the leader which images are here although no registry may have them, and notices when a user removes one."""
+"""Tells the leader about local images that no registry may have, and notices when a user removes one."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from ..runtime_calls import RuntimeCalls
 from .keeper import ImageKeeper
 
 CHECK_S = 60.0
-"""How often images without a replica are looked for. `docker image prune` removes copies, because they have no name."""
+"""The interval at which images without a replica are checked. Copied images have no name, so `docker image prune`
+removes them."""
 
 
 class ImageInventory:
@@ -38,8 +39,8 @@ class ImageInventory:
         self._keeper = keeper
         self._examined: set[str] = set()
         self._local: dict[tuple[str, str], DesiredReplica] = {}
-        """A replica for each cluster and image whose digest may not be from a registry. It stays as long as the image,
-        so that the next leader learns of it even if no replica runs."""
+        """One replica for each cluster and image whose digest may not come from a registry. The entry stays as long as
+        the image does, so that the next leader learns of the image even if no replica runs."""
         self._check_ns = 0
 
     def examine_images(self) -> None:

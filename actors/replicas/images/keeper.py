@@ -95,8 +95,8 @@ class ImageKeeper:
         return False
 
     def forget_unwanted(self, replicas: Iterable[DesiredReplica]) -> None:
-        """Look again for the other images when they are next needed. Somebody may prune them, and a rollback must not
-        stop a replica for an image that is gone."""
+        """Forget that the images which these replicas do not use are here, so that they are looked up again when next
+        needed. Somebody may prune them, and a rollback must not stop a replica for an image that is gone."""
         wanted = {replica.image for replica in replicas}.union(filter(None, self._pins.values()))
         self._is_here = {image: is_here for image, is_here in self._is_here.items() if image in wanted or not is_here}
 

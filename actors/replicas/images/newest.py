@@ -1,4 +1,4 @@
-"""Finds out which images the names of services mean now, once for all nodes with the same engine."""
+"""Finds out which images the image names of services now refer to, once for all nodes with the same engine."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _Key = tuple[str, str, int]
 
 
 class NewestImages:
-    """The questions of all clusters, and the answers until nobody asks any more."""
+    """The image lookups of all clusters, and their answers, which are kept as long as the lookups are requested."""
 
     def __init__(self, sources: ImageSources, calls: RuntimeCalls, refresh: Callable[[], None]) -> None:
         self._refresh = refresh
@@ -41,7 +41,8 @@ class NewestImages:
                 self._look_up(lookup, key[0], self._taker(key))
 
     def _look_up(self, lookup: ImageLookup, cluster: str, done: _Done) -> None:
-        """Answer with an image that the user has brought, or else with the one that the service has."""
+        """Look up the image that a service's image name refers to: one that the user has brought, or else the one that
+        the service already has."""
         spec = lookup.template.spec
         pinned = lookup.template.image
         if spec.pull_policy == "always" or not lookup.brought:

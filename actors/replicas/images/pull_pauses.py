@@ -20,8 +20,8 @@ Attempt = tuple[Version, int]
 
 
 class Refusal(msgspec.Struct, frozen=True, kw_only=True):
-    """The last refusal. `attempts` have asked for the image. A new one need not wait, because somebody may have
-    corrected the problem."""
+    """The last refusal of a pull. `attempts` are the attempts that have asked for the image. Any other attempt need not
+    wait for the pause, because somebody may have corrected the problem."""
 
     reason: str
     is_gone: bool

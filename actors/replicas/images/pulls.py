@@ -24,15 +24,16 @@ MAX_CALLS = 64
 TICK_S = 0.5
 """A call that lasts from one tick to the next counts as a download."""
 GRACE_TICKS = 6
-"""For how long a download continues that nobody waits for. A new leader needs a moment to ask for it again."""
+"""For how many ticks a download continues once nobody waits for it. A new leader needs a moment to ask for it again."""
 
 Progress = Callable[[PullProgress], None]
 _Image = tuple[str, str, str]
-"""The name, the platform and the pull policy. Whoever is content with the image here does not wait for a newer one."""
+"""The name, the platform and the pull policy. The policy is included so that a request which the local image satisfies
+does not wait for the download of a newer one."""
 
 
 class PullRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """A call of `RuntimeImages`. `arguments` follow its spec and its function for progress."""
+    """A call of `RuntimeImages`. `arguments` are passed after the spec and the progress callback."""
 
     method: Literal["images.pin", "images.newest"]
     spec: ServiceSpec
@@ -47,7 +48,8 @@ class PullRequest(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class _Pull(msgspec.Struct, kw_only=True):
-    """The worker carries out the first of the `requests`. Until there is one, `ref` is 0."""
+    """The requests for one image. The worker carries out the first of them. `ref` is 0 until a worker has been
+    started."""
 
     requests: list[PullRequest] = []
     ref: int = 0
@@ -61,7 +63,7 @@ class _Pull(msgspec.Struct, kw_only=True):
 
 
 class _Tick(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine itself, while there are pulls."""
+    """The Engine's periodic timer while there are pulls."""
 
 
 class Pulls:
@@ -91,7 +93,7 @@ class Pulls:
         return [pull.requests[0].spec.image for pull in self._pulls.values() if pull.is_download]
 
     def add(self, request: PullRequest) -> None:
-        """Begin a call, or wait for the one that its image has."""
+        """Begin a call for a request or, if its image already has one, wait for that call."""
         spec = request.spec
         image = with_tag(spec.image), spec.engine_options.platform, spec.pull_policy
         self._pulls.setdefault(image, _Pull()).requests.append(request)

@@ -123,7 +123,8 @@ class ImageSources:
             self._calls.run(RuntimeImages.list_volumes, replica, result.value, lane="image", then=known)
 
     def look_up(self, spec: ServiceSpec, pinned: str, cluster: str, done: Done) -> None:
-        """Find out which image the name means. One that no registry has may have been built again on another host."""
+        """Find out which image a service's image name now refers to. An image that no registry has may have been
+        rebuilt on another host, so other hosts are asked for it, too."""
         progress = partial(self._note_progress, spec.image, (cluster, ""))
 
         def looked_up(result: CallResult[str]) -> None:

@@ -28,7 +28,7 @@ class StopUpload(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _Look(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: end if the client is silent."""
+    """A timer: stop if the client is silent."""
 
 
 class UploadReceiver(Actor):

@@ -27,13 +27,14 @@ from .keeper import ImageKeeper
 from .upload_receiver import StopUpload, UploadEnded, UploadReceiver
 
 MAX_RECEIVERS = 16
-"""A limit, because each receiver needs two threads and about 10 MiB."""
+"""The maximum number of simultaneous uploads. Each receiver needs two threads and about 10 MiB."""
 MAX_RECEIVERS_OF_STACK = 3
 """Beyond this limit, a further upload replaces the oldest, whose client has usually gone."""
 MAX_UNDEPLOYED = 100
 """How many undeployed images a token for a single stack may upload. Together, they can have MAX_UPLOAD_BYTES."""
 SPARE_MIB = 256
-"""What an administrator's upload leaves free. A token's upload must not make the disk nearly full."""
+"""The disk space that an administrator's upload must leave free. A token's upload must also not make the disk nearly
+full."""
 
 
 class _Upload(msgspec.Struct):

@@ -43,8 +43,8 @@ class _Attempt(NamedTuple):
 
 
 class BackupJobs:
-    """The attempts that workers are making. An attempt that the leader no longer lists is cancelled, and lasts until it
-    has noticed that."""
+    """Tracks the attempts at backup jobs that workers are making. An attempt that the leader no longer lists is
+    cancelled, but stays in the list until its worker has noticed that."""
 
     def __init__(self, calls: RuntimeCalls, storage: EngineStorage) -> None:
         self._calls = calls
@@ -57,7 +57,8 @@ class BackupJobs:
     def attempt(
         self, cluster: str, job: VolumeJob, settings: VolumeBackup, done: Callable[[VolumeJobStatus], None]
     ) -> bool:
-        """Begin a job, unless it has to wait for another one. If its status has not ended, it has to be repeated."""
+        """Begin an attempt at a job, or return False if it has to wait for another one. `done` receives the status. If
+        that has not ended, the job has to be attempted again."""
         place = cluster, job.volume
         control = BackupControl(
             is_cancelled=job.is_cancelled,

@@ -29,8 +29,8 @@ class VolumeCopies:
         """The job of each VolumeSender, and the function that receives its status."""
 
     def send(self, cluster: str, job: VolumeJob, name: str, done: Callable[[CopyStatus], None]) -> None:
-        """Begin this round of a job, unless it has begun, for the volume that this engine calls `name`. A job can have
-        several volumes."""
+        """Begin the current round of a copy job, unless it has begun already. `name` is the engine's name of the volume
+        to copy, as a job can have several volumes."""
         context = self._context
         mark = sha256(f"{cluster}/{job.id}/{job.volume}/{name}".encode()).hexdigest()[:16]
         sender = f"volume-sender/{mark}"
@@ -64,8 +64,8 @@ class VolumeCopies:
                 self._context.stop(sender)
 
     def receive(self, request: ReceiveVolume, *, is_used: bool) -> None:
-        """Handle a volume that another engine sends, from this host or another one. A host that was cut off may still
-        be sending when replicas already run with the copy."""
+        """Accept a volume that another engine sends, from this host or another one, unless a replica uses it. That can
+        happen because a host that was cut off may still be sending when replicas already run with the copy."""
         context = self._context
         if is_used:
             if context.is_alive(request.receiver):

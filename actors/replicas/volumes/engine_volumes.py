@@ -95,7 +95,8 @@ class EngineVolumes:
         return *self.jobs.statuses(assigned), *self._expected.statuses(assigned)
 
     def describe(self, cluster: str, then: Callable[[dict[str, Any]], None]) -> None:
-        """Pass on all named volumes of a cluster, ready for JSON. Measuring them takes the engine some time."""
+        """Call `then` with a description of all named volumes of a cluster, ready for JSON. Measuring them takes the
+        engine some time."""
 
         def done(result: CallResult[tuple[NamedVolume, ...]]) -> None:
             volumes = () if result.problem else result.value

@@ -1,4 +1,4 @@
-"""Keeps replicas from creating a volume again that has backups and has disappeared.
+"""Keeps replicas from re-creating a backed-up volume that has disappeared.
 
 The leader learns of the loss from the next list of volumes, which may be later than the start of a replica. Directories
 are in no list, so they are checked and reported here.

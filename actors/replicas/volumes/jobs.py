@@ -164,8 +164,8 @@ class VolumeJobs:
                 self._storage.find_writers(names, lambda result: checked(names, result))
 
         def checked(names: tuple[str, ...], result: CallResult[tuple[VolumeWriter, ...]]) -> None:
-            """Continue once the writers are known. The leader only stops its own cluster's replicas, and what others
-            write would be left behind."""
+            """Continue once the writers are known, or fail if any of them is not a replica of this cluster. The leader
+            only stops its own cluster's replicas, so the writes of others would be missing from the copy."""
             work.is_busy = False
             others = [writer for writer in result.value or () if writer.key is None or writer.key.cluster != cluster]
             if others:

@@ -20,11 +20,11 @@ def copy_mark(cluster: str, job: int) -> str:
 
 
 class _Wait(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: ask the program whether it has written everything."""
+    """A timer: ask the program whether it has written everything."""
 
 
 class _Look(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: end if the sender is silent."""
+    """A timer: stop if the sender is silent."""
 
 
 class VolumeReceiver(Actor):

@@ -19,13 +19,13 @@ from ..runtime_calls import RuntimeCalls
 from .writer_checks import is_server_on
 
 LOOK_S = 5.0
-"""The time from a change in the engine to the next look, and between looks while there is a second writer."""
+"""The delay between a change in the engine and the next check, and between checks while there is a second writer."""
 TOLERATED_S = 15.0
 """A container that ends within this time, such as one that makes a backup, is not reported."""
 
 
 class _LookForWriters(Message, frozen=True, kw_only=True, gc=False):
-    """To the Engine itself."""
+    """The Engine's timer for the next check for second writers."""
 
 
 class SecondWriters:
@@ -106,7 +106,8 @@ class SecondWriters:
     def _may_write(
         self, writer: VolumeWriter, mount: DataMount, wanted: DesiredReplica, command: tuple[str, ...]
     ) -> bool:
-        """Check whether the data is open to other programs. Even then, a database's files take no second server."""
+        """Check whether a container of another program may write to this data. Even if the data is shared with other
+        programs, a second server must not use a database's files."""
         if not any(rule.includes_outsiders for rule in wanted.allowed_writers if rule.target == mount.target):
             return False
         files = find_database_files(wanted.spec, wanted.stack, command)

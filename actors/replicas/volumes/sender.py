@@ -20,8 +20,8 @@ _MIB = 1 << 20
 
 
 class CopyTarget(Message, frozen=True, kw_only=True, gc=False):
-    """Where the copy of a volume goes: the engine that the actor `engine` of another host, or of this one, has for
-    `node`. The actor `receiver` will be there."""
+    """The destination of a volume's copy. `engine` is the actor, on this host or another one, that manages the engine
+    of `node`. `receiver` is the name that the receiving actor will have there."""
 
     cluster: str
     node: str
@@ -32,7 +32,8 @@ class CopyTarget(Message, frozen=True, kw_only=True, gc=False):
 
 
 class SendRound(Message, frozen=True, kw_only=True, gc=False):
-    """From the Engine: begin this round, unless it has begun. The copy may begin with `first_round`."""
+    """Tells a VolumeSender to begin this round, unless it has begun already. A new copy can begin with any round up to
+    `first_round`; a later round means that it was interrupted."""
 
     round: int
     first_round: int = 1
@@ -51,7 +52,7 @@ class CopyStatus(Message, frozen=True, kw_only=True, gc=False):
 
 
 class _Look(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: send lost messages again, and report."""
+    """A timer: send lost messages again, and report."""
 
 
 class _Interrupted(Exception):
@@ -59,7 +60,7 @@ class _Interrupted(Exception):
 
 
 class _Read(Message, frozen=True, kw_only=True, gc=False):
-    """To itself: read more."""
+    """A timer: read more from the program."""
 
 
 class VolumeSender(Actor):
@@ -88,7 +89,8 @@ class VolumeSender(Actor):
         """How many of them the program has read completely."""
         self._is_under_way = False
         self._has_failed = False
-        """Queued messages are still delivered after a failure. Answering them would report a success."""
+        """Whether the copy has failed. Queued messages are still delivered afterwards, and are ignored, because
+        answering them would report a success."""
         self._reading: Timer | None = None
         self._done = 0
         self._total_mib: int | None = None

@@ -29,7 +29,7 @@ from .unused import UnusedVolumes
 DISKS_S = 3.0
 """The interval at which free space is checked."""
 USES_S = 60.0
-"""The interval at which it is determined what uses a disk that is nearly full."""
+"""The interval between measurements of what uses the space on a nearly full disk."""
 VOLUMES_S = 10.0
 """The interval at which the names of volumes are read."""
 MAX_UNUSED_NAMED = 5
@@ -90,8 +90,8 @@ class EngineStorage:
         self._calls.run(Runtime.disks, False, lane="read", then=done)
 
     def list_volumes(self, replicas: tuple[ObservedReplica, ...]) -> None:
-        """Find out which volumes exist, if it is time and the engine has had news since. Others may create and remove
-        them, too. `replicas` is the latest list, see `Runtime.list_replicas`."""
+        """Read the names of the volumes, if that is due and the engine's list has changed since the last time. Other
+        programs may create and remove volumes, too. `replicas` is the latest list, see `Runtime.list_replicas`."""
         if self._now_ns() >= self._names_ns and not (replicas and replicas is self._listed_with):
             self._listed_with = replicas
             self._read_names(lambda _: None)
@@ -123,15 +123,15 @@ class EngineStorage:
         return None if self._names is None else names_in_cluster(self._names, cluster)
 
     def find(self, cluster: str, volume: str) -> str:
-        """Return the engine's name of a cluster's volume. Empty if it does not exist, which is not known of a
-        directory."""
+        """Return the engine's name of a cluster's volume, or an empty string if it does not exist. The path of a
+        directory is returned without checking that it exists."""
         if is_directory(volume):
             return volume
         return next((name for name in self._names or () if names_in_cluster((name,), cluster) == (volume,)), "")
 
     def find_now(self, cluster: str, volume: str, then: Callable[[tuple[str, ...] | None], None]) -> None:
-        """Pass on the engine's names of a cluster's volume, including one that was created a moment ago. Anonymous
-        volumes of a slot can be several. None if the engine does not answer."""
+        """Call `then` with the engine's names of a cluster's volume, even if it was created a moment ago, or with None
+        if the engine does not answer. A slot can have several anonymous volumes."""
 
         def listed(result: CallResult[tuple[str, ...]]) -> None:
             then(None if result.problem else result.value)
@@ -151,8 +151,9 @@ class EngineStorage:
             self._read_names(read)
 
     def remove_volume(self, cluster: str, volume: str, done: Callable[[str], None]) -> None:
-        """Remove a volume, and pass on the problem, if there was one. It is no problem if the volume does not exist.
-        The names of the remaining volumes are reported first. A directory belongs to the user, and stays."""
+        """Remove a volume, and call `done` with the problem, or with an empty string. A volume that does not exist is
+        no problem. The names of the remaining volumes are reported first. A directory belongs to the user, and is not
+        removed."""
 
         def remove(names: tuple[str, ...] | None) -> None:
             if names is None:
@@ -180,7 +181,8 @@ class EngineStorage:
         self.find_now(cluster, volume, remove)
 
     def discard(self, cluster: str, volume: str, mark: str, done: Callable[[str], None]) -> None:
-        """Remove what the copy with this mark has written, and pass on the problem, if there was one."""
+        """Remove what the copy with this mark has written, and call `done` with the problem, or with an empty
+        string."""
 
         def discard_in(names: tuple[str, ...] | None) -> None:
             if names is None:
@@ -194,11 +196,11 @@ class EngineStorage:
         self.find_now(cluster, volume, discard_in)
 
     def find_writers(self, names: Iterable[str], then: Callable[[CallResult[tuple[VolumeWriter, ...]]], None]) -> None:
-        """Pass on who writes to the volumes with these names in the engine."""
+        """Call `then` with the writers of the volumes that have these names in the engine."""
         self._calls.run(RuntimeVolumes.writers, tuple(map(DataMount, names)), lane="read", then=then)
 
     def examine(self, path: str, then: Callable[[CallResult[str]], None]) -> None:
-        """Pass on the fingerprint of a directory."""
+        """Call `then` with the fingerprint of a directory."""
         self._calls.run(RuntimeVolumes.fingerprint, path, lane="search", then=then)
 
     def find_unused(self, here: Mapping[str, tuple[str, ...]], me: str, ask: Callable[[str, object], None]) -> None:

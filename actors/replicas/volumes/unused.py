@@ -14,7 +14,7 @@ from ...runtimes.interface import SlotData
 
 
 class UnusedVolumes:
-    """The volumes without a replica about whose slots a node was asked."""
+    """Tracks the volumes without a replica while a node is asked whether their slots still exist."""
 
     def __init__(self) -> None:
         self._asked: dict[int, tuple[SlotData, ...]] = {}

@@ -61,8 +61,9 @@ class WriterChecks:
         self._last_check = 0
 
     def check_writers(self, wanted: DesiredReplica, kept: ObservedReplica | None, then: Verdict) -> None:
-        """Pass on the reason to wait. If there is none, call `finish_start` after the attempt to start. `kept` is the
-        container that the replica would get, which `docker start` may have started already."""
+        """Call `then` with the reason why a replica has to wait for another writer, or with None. After None, the
+        caller must call `finish_start` once it has attempted the start. `kept` is the container that the replica would
+        get, which `docker start` may have started already."""
         own = (wanted.key,) if kept is None else (wanted.key, kept.key)
         try:
             mounts = data_mounts(wanted) if wanted.allowed_writers else ()
@@ -89,8 +90,9 @@ class WriterChecks:
             list_writers(())
 
     def check_command(self, wanted: DesiredReplica, target: ChannelTarget, then: Verdict) -> None:
-        """Pass on why a user's command must not run in a replica: it would start a second server on a database's
-        files. The replica of `run` only sleeps, so the check before its start cannot tell."""
+        """Check that a user's command in a replica would not start a second server on a database's files, and call
+        `then` with the obstacle, or with None. The replica of `run` only sleeps, so the check before its start cannot
+        detect this."""
         if target.port or not wanted.spec.volumes:
             then(None)
             return
@@ -121,7 +123,8 @@ class WriterChecks:
     def _read_image_command(
         self, wanted: DesiredReplica, spec: ServiceSpec, then: Callable[[tuple[str, ...]], None], failed: Verdict
     ) -> None:
-        """Pass on what the image of a replica runs by default, if only that can tell whether it is a database."""
+        """Call `then` with the default command of a replica's image. The command is only read if nothing else shows
+        whether the replica is a database, and is empty otherwise."""
 
         def done(result: CallResult[tuple[str, ...]]) -> None:
             if result.problem == "away":
@@ -138,7 +141,7 @@ class WriterChecks:
     def _list_writers(
         self, mounts: tuple[DataMount, ...], then: Callable[[list[VolumeWriter]], None], failed: Verdict
     ) -> None:
-        """Pass on who writes to this data, including replicas that are starting."""
+        """Call `then` with the writers of this data, including replicas that are starting."""
         self._last_check += 1
         check = self._last_check
 
@@ -243,7 +246,8 @@ def is_server_on(files: DatabaseFiles, writer: VolumeWriter, table: ReplicaTable
 
 
 def _with_command(spec: ServiceSpec, target: ChannelTarget) -> ServiceSpec:
-    """Describe a user's command as a service. In a replica, even the volume of a slot is one that others can have."""
+    """Describe a user's command as a service. The placeholder for the slot is replaced in volume names, because within
+    a replica, even the volume of a single slot can be used by others."""
     volumes = tuple([replace(mount, source=mount.source.replace(SLOT, "SLOT")) for mount in spec.volumes])
     env = {**spec.env, **target.env}
     return replace(spec, entrypoint=None, command=target.command, env=env, volumes=volumes, standbys=0)
