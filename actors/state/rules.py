@@ -8,14 +8,15 @@ from enum import IntEnum
 
 
 class Rules(IntEnum):
-    """Compare with the rules in effect: `tables.rules >= Rules.VOLUMES_ARE_RECORDED`. A released number never gains a
-    name."""
+    """The versions of the rules. Compare them with the rules in effect: `tables.rules >= Rules.VOLUMES_ARE_RECORDED`.
+    Once a number has been released, no further name may be added for it."""
 
     FIRST = 1
     """The end of a call has a time. The number of replicas is not part of a version, and changing it does not resume an
     update. Lists whose order has no meaning keep their previous order. Restarts are counted in a sliding window.
     Replicas that end successfully do not count as failures of an update, which waits for the jobs that the service
-    depends on. Drained nodes are emptied by the rules of `scheduling/who_leaves.py`. Code tests for `rules` being 0."""
+    depends on. Drained nodes are emptied by the rules of `scheduling/who_leaves.py`. The code checks for these rules by
+    testing that `rules` is not 0."""
 
     FIRST_NODES_SPAN_HOSTS = 2
     """The first nodes of a further cluster can be on several hosts."""
@@ -72,8 +73,8 @@ class Rules(IntEnum):
     MOVES_DISCARD_OWN_COPIES = 9
     """After a move has failed, its target only deletes what that move has written."""
     RESTARTS_ARE_ANNOUNCED = 9
-    """A server that stops says so, and its replicas are waited for longer. The cluster and its services can set for how
-    long silent nodes are waited for."""
+    """A server announces that it is stopping, and the cluster then waits longer for its replicas. The cluster and its
+    services can set how long to wait for silent nodes."""
     LEADERS_ARE_INTRODUCED = 9
     """Hosts tell each other where the leader runs, with a message that older ones cannot read."""
     SWARM_NOTATION = 9
@@ -82,11 +83,12 @@ class Rules(IntEnum):
     VOLUMES_WAIT_FOR_BACKUPS = 9
     """A volume that may have backups and has no data waits for a restore (`volumes/missing_data.py`)."""
     PROBLEMS_HAVE_GRADES = 9
-    """A service or node is only well again when its last problem is over. Receivers can be heartbeats."""
+    """A service or node only counts as recovered when its last problem is over. Receivers can be heartbeats."""
     FAILED_RESTORES_EXPIRE = 9
-    """A restore that fails records when, so that the status stops reporting it."""
+    """A failed restore records its time, so that the status eventually stops reporting it."""
     CHECKS_ARE_REMEMBERED = 9
-    """The time of the last successful check of backups outlasts failed ones, but not a change of the repository."""
+    """The time of the last successful check of backups is kept when later checks fail, but is reset when the repository
+    changes."""
     BACKUPS_HAVE_STEPS = 9
     """The command before a backup is a job of its own. Jobs can be cancelled, and a restore ends a backup."""
     OWNERS_ARE_RECORDED = 9
@@ -163,7 +165,7 @@ class Rules(IntEnum):
     """Hosts accept the images that clients upload through other hosts (`frontdoor/images/uploads.py`)."""
     RELEASES_HAVE_CANARIES = 16
     """Stacks that are like Compose's have other defaults for updates, so a spec records whether it states the usual
-    ones (`specs/older_updates/update_defaults.py`)."""
+    values explicitly (`specs/older_updates/update_defaults.py`)."""
     UNDONE_JOBS_RUN_AGAIN = 16
     """A job that services depend on runs again if its data has gone back in time (`volumes/undone_jobs.py`)."""
     NOTES_ARE_RECORDED = 16
@@ -200,9 +202,11 @@ class Rules(IntEnum):
     HOSTS_MEASURE_ROOM = 18
     """Hosts tell the leader whether they have the memory for an update (`leader/services/update_room.py`)."""
     UPDATES_RETURN_TO_WHAT_RAN = 18
-    """More failed updates are undone, but never a user's rollback. They return to what ran (`services/updates.py`)."""
+    """More kinds of failed updates are rolled back, but never a rollback that a user has requested. They return to the
+    version that was running (`services/updates.py`)."""
     STACKS_STORE_NETWORKING = 18
-    """A stack records what it has of Docker's networking, which is the default of its ports (`specs/networking.py`)."""
+    """A stack records which parts of Docker's networking it uses, which determines the default for its ports
+    (`specs/networking.py`)."""
     PORTS_CAN_BE_SWAPPED = 18
     """Services that would wait for each other's ports stop at once (`services/joint_restarts.py`)."""
     RELEASES_ARE_RECORDED = 18
@@ -226,11 +230,11 @@ class Rules(IntEnum):
     """A job that has started is only replaced or removed after its end, unless a user ends it
     (`services/running_jobs.py`)."""
     SUCCESS_NEEDS_EVIDENCE = 19
-    """Hosts report that sites and new databases listen, and nothing has worked before
+    """Hosts report when sites and new databases listen, and such a version does not count as working until then
     (`services/starts/evidence.py`)."""
     BACKUPS_ARE_USABLE = 19
-    """A spec tells `pause: false` from no setting, and has the path of a directory in its project. A stack's token may
-    add both (`access/admin_changes.py`)."""
+    """A spec distinguishes `pause: false` from no setting, and has the path of a directory in its project. A stack's
+    token may add both (`access/admin_changes.py`)."""
     NEW_VOLUMES_AWAIT_DECISIONS = 19
     """A volume that is new to the cluster and has backups waits even if it has files. Its backups are listed again
     when their credentials change (`volumes/missing_data.py`)."""

@@ -1,4 +1,5 @@
-"""The list of all services for those who ask for it often. Only what has changed is described again."""
+"""Caches the list of all services for clients that request it often. Only services that have changed are described
+again."""
 
 from __future__ import annotations
 
@@ -15,8 +16,8 @@ _Shown = tuple[tuple[object, ...], QueuedCall | None, str, View]
 
 
 class ShownServices:
-    """`views.services` as they were last described. Services with a reason are described again after each log entry,
-    and each second, because the reason may depend on other services, and contain a time."""
+    """A cache of `views.services`. Services that show a reason are described again after each log entry, and every
+    second, because the reason may depend on other services, and may contain a time."""
 
     def __init__(self) -> None:
         self._basis: tuple[int, int | None] | None = None
@@ -31,7 +32,8 @@ class ShownServices:
         return [view.copy() for view in self._views]
 
     def _describe(self, state: ClusterState, address: Address, cluster: str, now_ms: int | None) -> bool:
-        """Returns whether the views stay the same until the next log entry."""
+        """Rebuild the views of the services that have changed. Returns whether the views stay valid until the next log
+        entry."""
         table, nodes = state.service_table(), state.node_table()
         around = self, nodes.roster, nodes.has_real, cluster
         calls, noticed = state.newest_calls(), state.with_notices()

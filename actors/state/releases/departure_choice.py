@@ -98,7 +98,8 @@ def choose_leavers(
 
 
 def can_stop(service: Service) -> bool:
-    """Check whether a service can make way without being removed. Others keep their data under their own name."""
+    """Check whether a service can be stopped to make way, instead of being removed. A service whose replicas copy data
+    among themselves cannot, because it keeps that data under its own name."""
     return not describe_data(service.spec, service.owner).is_replicated
 
 

@@ -16,8 +16,8 @@ from .reading import Timeline
 
 
 class KeptChange(NamedTuple):
-    """Rollbacks preserve these `changes` of `release`, so that release cannot be undone. A rollback would undo the
-    earlier release numbered `instead`."""
+    """A change that rollbacks preserve. `release` cannot be undone, because a rollback keeps its `changes`. The
+    rollback would undo an earlier release instead, whose number is in `instead`."""
 
     release: int
     changes: dict[str, tuple[str, ...]]

@@ -30,7 +30,7 @@ _EVENTS = ("service-set", "service-update", "image-pinned")
 
 
 def record_releases(tables: ClusterTables, change: Change, command: c.Command) -> None:
-    """Bring the histories of all services up to date that the entry of this command may have changed."""
+    """Update the release histories of all services that this command's log entry may have changed."""
     names = [str(event.data["service"]) for event in change.events if event.kind in _EVENTS]
     if isinstance(command, c.PutStack):
         names += [name for name, _ in command.services]
@@ -146,7 +146,8 @@ class _Recorder:
             self._changes[name] = fields
 
     def _record_rescaling(self) -> None:
-        """Add the numbers of replicas that a deployment or a rollback of the stack has set to its changes."""
+        """Add to the release's changes the numbers of replicas that a deployment or a rollback of the whole stack has
+        set."""
         command = self._command
         if self._tables.rules < Rules.RESCALING_IS_A_RELEASE or not isinstance(command, c.PutStack | c.RestoreRelease):
             return
@@ -160,8 +161,8 @@ class _Recorder:
                 self._changes[name] = self._changes.get(name, ()) + RESCALED
 
     def _trust_restored(self, name: str, version: Version) -> Version:
-        """Count the version of a stopped service as working if it has worked before, or the rollback would never end.
-        It is judged again once it runs."""
+        """Count the restored version of a stopped service as working if it has worked before. Otherwise, the rollback
+        would never finish. The version is judged again once it runs."""
         command = self._command
         assert isinstance(command, c.RestoreRelease)
         has_served = any(definition.name == name and definition.has_served for definition in command.services)
@@ -170,7 +171,8 @@ class _Recorder:
         return version
 
     def _add_returned(self, name: str, version: Version) -> None:
-        """After `down`, `up web` and `up`, a rollback has to undo the change of web, and not remove the others."""
+        """Add a returning service to the releases from which it was absent. After `down`, `up web` and `up`, a rollback
+        must undo the change of web, and must not remove the other services."""
         releases = self._history.releases
         for position, release in enumerate(releases):
             if name in release.absent:
@@ -236,7 +238,8 @@ class _Recorder:
         return False
 
     def _accepts_fallback(self) -> bool:
-        """Check whether a deployment asks for the mixture that a partly failed release has left. No release has it."""
+        """Check whether a deployment asks for the mixture of versions that a partly failed release has left. No release
+        has that mixture yet."""
         if not isinstance(self._command, c.PutStack):
             return False
         changed = [service.name for service in self._services if service.name in self._newest.changes]

@@ -53,7 +53,8 @@ def _is_down(timeline: Timeline, service: Service, version: Version) -> bool:
 
 
 def _find_job_repairs(timeline: Timeline, service: Service, release: int) -> dict[str, Repair]:
-    """Find the earlier versions of the jobs that have failed, and of the steps, which have their service's image."""
+    """Find the earlier versions of a service's failed jobs, and of its `pre_start` steps, which use the same image as
+    the service."""
     repairs = {}
     for name, job in _list_awaited_jobs(timeline, service).items():
         is_step = job.spec.pre_start_of == service.name

@@ -17,7 +17,7 @@ KEPT_WORKING = 2
 
 
 def forget_old_releases(tables: ClusterTables, stack: str, history: ReleaseHistory) -> None:
-    """Drop a release if there are too many, and the versions that only it had."""
+    """Drop a release if there are too many, and the versions that no other release needs."""
     if len(history.releases) <= MAX_RELEASES:
         return
     timeline = Timeline(tables, stack, history, list_services(tables, stack) if stack else [])
@@ -68,7 +68,8 @@ def _drop_versions(history: ReleaseHistory, ids: dict[str, list[int]]) -> None:
 
 
 def _bequeath_guards(history: ReleaseHistory, name: str, dropped: Version) -> None:
-    """Give the guards of a dropped version to the older ones, because a rollback to them would have passed it."""
+    """Copy the guards of a dropped version to the older versions, because a rollback to one of them would have skipped
+    it and kept its guards."""
     for heir, versions in history.versions.items():
         inherited = []
         for version in versions:

@@ -32,7 +32,8 @@ def derive_name(description: str, *, is_cluster: bool = False) -> str:
 
 
 def ascii_name(description: str) -> str:
-    """Return the name that all descriptions had before the rules DESCRIPTIONS_STAY_DISTINCT."""
+    """Return the ASCII-only name for a description. All names were derived this way before
+    `Rules.DESCRIPTIONS_STAY_DISTINCT`."""
     plain = unicodedata.normalize("NFKD", description).encode("ascii", "ignore").decode().lower()
     return "-".join(_ASCII_WORD.findall(plain))[:MAX_NAME]
 

@@ -55,8 +55,8 @@ from .stopping import check_may_start, start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
 
 TEMPLATES_UNUSED = 10
-"""From this number of templates on, unused ones are removed by examining all tasks of the service. The end of an
-update does this in any case."""
+"""Once a service has more templates than this, its tasks are examined to find and remove the unused ones. The end of an
+update always does this."""
 
 
 def put_service(tables: ClusterTables, change: Change, command: c.PutService) -> Outcome:
@@ -85,8 +85,8 @@ def put_service(tables: ClusterTables, change: Change, command: c.PutService) ->
 def put_accepted(
     tables: ClusterTables, change: Change, command: c.PutService, stack: str = "", *, starts: bool = True
 ) -> Outcome:
-    """Create a service, or replace its spec, after all checks have passed. `stack` is being deployed with it. A
-    stopped service is started, unless `starts` is false."""
+    """Create a service, or replace its spec, after all checks have passed. `stack` names the stack whose deployment
+    this is part of. A stopped service is started, unless `starts` is false."""
     service = tables.services.find(command.name)
     if service is not None:
         record_outcome(tables, service)
@@ -171,7 +171,8 @@ def check_spec(tables: ClusterTables, command: c.PutService) -> None:
 
 
 def check_taken_over(name: str, spec: ServiceSpec, replicas: int) -> None:
-    """Raises Refused if what Docker has kept of a service cannot do what the spec asks for."""
+    """Raise Refused if the spec asks for something that is impossible with the ports or networks that a takeover has
+    left to Docker."""
     if conflict := find_conflict(name, spec, replicas):
         raise Refused("invalid", conflict)
 
@@ -350,7 +351,8 @@ def fault_of_request(service: Service | None, request: c.ServiceRequest) -> str:
 
 
 def _is_scaled(service: Service, spec: ServiceSpec) -> bool:
-    """Whether the number of an autoscaled service differs from the user's number, although the spec is the same."""
+    """Whether an autoscaled service currently has a different number of replicas than the user asks for, even if the
+    spec is unchanged."""
     return spec.autoscale is not None and service.replicas != spec.autoscale.within(spec.replicas)
 
 

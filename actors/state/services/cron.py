@@ -21,7 +21,7 @@ DURATIONS_KEPT = 10
 
 
 def run_due(tables: ClusterTables, change: Change, command: c.RunDue) -> Outcome:
-    """Scheduled times of a service have come."""
+    """Record that scheduled times of a service have been reached, and start the run that is due."""
     service = tables.services.known(command.name)
     if not service.spec.is_cron or service.version != command.version:
         reason = f"{command.name} is at version {service.version}; this was decided on version {command.version}"
@@ -82,7 +82,8 @@ def _unfinished(tables: ClusterTables, service: Service) -> int:
 
 
 def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *, replaces: bool = False) -> None:
-    """Start a run, unless an earlier one prevents it. With `replaces`, that is stopped instead."""
+    """Start a run, unless an unfinished earlier run prevents it. With `replaces`, the earlier run is stopped
+    instead."""
     spec, cron = service.spec, service.cron
     assert cron is not None
     left = _unfinished(tables, service)
@@ -111,7 +112,7 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *
 
 
 def _with_duration(cron: CronStatus, service: Service) -> CronStatus:
-    """Record how long the last run has taken, which has completed."""
+    """Record the duration of the last run, which has completed."""
     ended_ms = max([past.at_ms for past in exit_history.newest(service.history, 1)], default=0)
     durations_ms = (*cron.durations_ms, max(0, ended_ms - cron.started_ms))
     return msgspec.structs.replace(cron, durations_ms=durations_ms[-DURATIONS_KEPT:])

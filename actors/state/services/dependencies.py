@@ -29,8 +29,8 @@ def unmet(service: Service, tables: ClusterTables, most: int | None = None) -> t
 
 
 def _list_conditions(service: Service, tables: ClusterTables) -> Iterable[tuple[str, str]]:
-    """Once a service has started, it only waits for jobs that run again because their data has gone back, and for
-    its turn among `pre_start` steps."""
+    """List the (service, condition) pairs that a service waits for. Once it has started, it only waits for jobs that
+    run again because their data was restored to an earlier state, and for its turn among `pre_start` steps."""
     conditions = service.spec.depends_on.items()
     if not (service.has_begun and conditions):
         return conditions
@@ -45,7 +45,8 @@ def _list_conditions(service: Service, tables: ClusterTables) -> Iterable[tuple[
 
 
 def _may_return_before_steps(service: Service, tables: ClusterTables) -> bool:
-    """Check whether the version that ran may start again, because the turn of the steps has not come."""
+    """Check whether the previously running version may start again, because it is not yet time for the `pre_start`
+    steps to run."""
     if service.spec.pre_start_of or tables.version_to_start(service) in (None, service.template):
         return False
     return not is_in_way_of_step(service, tables)
@@ -101,7 +102,7 @@ def is_waiting(service: Service, tables: ClusterTables, met: dict[tuple[str, str
 
 
 def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
-    """Let a service wait like a new one. Nothing waits for a service that a user has stopped or removed."""
+    """Make a service wait for its dependencies as if it were new, unless a user has stopped or removed one of them."""
     dependencies = [services.find(name) for name in service.spec.depends_on]
     if dependencies and all(other is not None and other.replicas for other in dependencies):
         service.has_begun = False
@@ -109,7 +110,8 @@ def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
 
 def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]:
     """The dependencies that replicas of a new version wait for: jobs that have not finished, runs that they would
-    disturb, and the updates of services with which it restarts. Before all that, its release waits for its backups."""
+    disturb, and the updates of services with which it restarts. While its release is waiting for backups, only that is
+    reported."""
     if service.awaits_backup:
         return (BACKUPS,)
     jobs = _not_so([(name, "completed") for name in jobs_under_way(service, tables.services)], tables)
@@ -124,7 +126,7 @@ def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]
 
 
 def _is_being_replaced(service: Service | None, tables: ClusterTables) -> bool:
-    """Check whether the update of a service has yet to start some of its containers."""
+    """Check whether a service is being updated, and some of its new containers have not started yet."""
     if service is None or service.spec.is_job or service.update is None or not service.update.is_active:
         return False
     started = tables.replicas_of(service).of_version(service.template).at_least(TaskState.STARTING)
@@ -168,8 +170,9 @@ def _is_met(other: Service | None, condition: str, tables: ClusterTables) -> boo
 
 
 def _is_primary_running(service: Service, tables: ClusterTables) -> bool:
-    """Check the primary itself, because it only admits clients after a standby has begun to run. Any member counts
-    while the log names no primary, because previews hold no elections."""
+    """Check whether the primary of a database is running. A running standby is not enough, because the primary only
+    admits clients after a standby has started. While the log names no primary, any member counts, because previews hold
+    no elections."""
     database, running = tables.databases.get(service.name), tables.replicas_of(service).running()
     primary = None if database is None else database.group.primary
     return bool(running if primary is None else running.in_slots([primary + 1]))

@@ -1,8 +1,9 @@
 """Gives an update a second chance on another host if the host may have caused its failure, for example with a full
 disk.
 
-An update suspects at most one host, which then gets its replicas last. Whatever fails after that is the release's
-fault. A crash is only excused if something points to the host, because a bad version would get visitors twice.
+An update suspects at most one host, which then becomes the last choice for its replicas. Whatever fails after that is
+the release's fault. A crash is only excused if something points to the host, because otherwise a bad version would be
+exposed to visitors twice.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
-"""Newer images with the same name: a deployment has nodes find out which image the name means now. Another one than
-before is an update.
+"""Looks for newer images with the same name. A deployment asks nodes which image the name refers to now, and a
+different image than before starts an update.
 
-Only the first answer with another image counts, so that all replicas of a version run the same one. A registry has the
-same answer for all nodes. If only the machines are asked, each of them may have been given a newer image.
+Only the first answer with a different image counts, so that all replicas of a version run the same one. A registry
+gives all nodes the same answer. If only the machines' local images are checked, any one of them may have received a
+newer image.
 """
 
 from __future__ import annotations
@@ -34,8 +35,8 @@ def is_local_image(pinned: str, spec: ServiceSpec) -> bool:
 
 
 def begin(tables: ClusterTables, change: Change, service: Service, *, pulls: bool) -> bool:
-    """Look for a newer image of a service that was deployed. `pulls`: in the registry, whatever its `pull_policy` is.
-    Returns whether there is anything to do."""
+    """Start looking for a newer image of a deployed service. With `pulls`, ask the registry regardless of the service's
+    `pull_policy`. Returns whether there is anything to do."""
     service.lookup, service.pulls = None, 0
     spec, since_ms = service.spec, service.deployed_ms
     if tables.rules >= Rules.EDITS_KEEP_IMAGES:
@@ -65,7 +66,7 @@ def _nodes(tables: ClusterTables, service: Service) -> tuple[int, ...]:
 
 
 def take_answer(tables: ClusterTables, change: Change, node: int, answer: Pin) -> bool:
-    """Record which image a node has found for the name. Returns whether this is news."""
+    """Record which image a node has found for the name. Returns whether the answer was still awaited."""
     service = tables.services.all.get(answer.number)
     lookup = None if service is None else service.lookup
     if service is None or lookup is None or lookup.index != answer.lookup or node not in lookup.nodes:
@@ -138,7 +139,7 @@ def forget_node(tables: ClusterTables, change: Change, node: int) -> None:
 
 
 def lookups_of(services: dict[int, Service], node: int) -> tuple[ImageLookup, ...]:
-    """What this node should find out."""
+    """List the image lookups that this node should carry out."""
     return tuple(
         [
             _question(service, service.lookup, services.values())

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
 
 def withdraw_waiting_updates(tables: ClusterTables, change: Change, job: Service) -> None:
-    """Roll back the updates that wait for a job which is being rolled back. Its previous version would let them pass
-    without their migration."""
+    """Roll back the updates that wait for a job which is being rolled back. Otherwise, the job's previous version would
+    complete, and let them proceed without their migration."""
     is_going_back = job.spec.is_job and job.update is not None and job.update.state == "rollback_started"
     if not is_going_back or tables.rules < Rules.ROLLBACKS_RESTORE_WHAT_SERVED:
         return

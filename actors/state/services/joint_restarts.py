@@ -37,8 +37,8 @@ def leave_docker_networks(
 
 
 def free_swapped_ports(tables: ClusterTables, change: Change, services: Sequence[Service], command: c.PutStack) -> None:
-    """Stop the services that pass a port on, but whose own update would wait: for another port, or for a
-    dependency. The completed deployment starts them again."""
+    """Stop the services that give up a port to another service, but whose own update would have to wait for another
+    port or for a dependency. The completed deployment starts them again."""
     if tables.rules < Rules.PORTS_CAN_BE_SWAPPED:
         return
     specs = dict(command.services)
@@ -61,5 +61,5 @@ def free_swapped_ports(tables: ClusterTables, change: Change, services: Sequence
 
 
 def _list_fixed_ports(spec: ServiceSpec) -> dict[tuple[int, str], str]:
-    """Return their modes by number and protocol."""
+    """Return the modes of a spec's published ports, by port number and protocol."""
     return {(port.published, port.protocol): port.mode for port in spec.ports if port.published}

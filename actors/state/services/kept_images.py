@@ -1,11 +1,11 @@
-"""An image only changes when the user brings a new one.
+"""Keeps the image of a service unchanged until the user supplies a new one.
 
-What a tag means differs between hosts, and a rollback does not move it. An edited service therefore keeps its image,
-unless the deployment's lookup (`image_lookups.py`) finds a new one. A host still pins the kept image, because it also
-reports which of the image's volumes the new spec leaves anonymous.
+A tag can refer to different images on different hosts, and a rollback does not move it. An edited service therefore
+keeps its image, unless the deployment's lookup (`image_lookups.py`) finds a new one. A host still pins the kept image,
+because it also reports which of the image's volumes the new spec leaves anonymous.
 
-A build is kept in the same way from its deployment on. A cron job, or a service that waits, may only start after the
-tag has moved on.
+A build is kept in the same way, starting with its deployment, because a cron job or a waiting service may not start
+until the tag refers to a later build.
 """
 
 from __future__ import annotations
@@ -61,19 +61,19 @@ def find_unused_build(service: Service) -> str:
 
 
 def record_brought(service: Service, name: str, image: str, rules: int) -> None:
-    """Record that the user has brought an image under this name."""
+    """Record that the user has supplied an image under this name."""
     if rules >= Rules.EDITS_KEEP_IMAGES and "sha256:" not in name:
         others = [known for known in service.brought_images if known != (name, image)]
         service.brought_images = (*others, (name, image))[-MAX_BROUGHT:]
 
 
 def list_brought(service: Service) -> tuple[str, ...]:
-    """List what the current name of the image has meant, oldest first."""
+    """List the images that the service's current image name has referred to, oldest first."""
     return tuple([image for name, image in service.brought_images if name == service.spec.image])
 
 
 def list_rejected(service: Service) -> tuple[str, ...]:
-    """List the images that came after the current one, so that a rollback must have undone them."""
+    """List the images that were supplied after the current one, and that a rollback must therefore have undone."""
     brought, current = list_brought(service), service.next_image
     if current in brought:
         return brought[brought.index(current) + 1 :]
@@ -81,7 +81,8 @@ def list_rejected(service: Service) -> tuple[str, ...]:
 
 
 def adopt_earlier_images(tables: ClusterTables) -> None:
-    """Record what users had brought before the rules did so. An image that has returned came with a rollback."""
+    """Record the images that users had supplied before the rules tracked them. If an image appears twice, it came back
+    with a rollback, so only its first appearance counts."""
     for service in tables.services:
         earlier = [(spec.image, image) for image, spec in list_earlier_images(service)]
         for name, image in dict.fromkeys([*earlier, (service.spec.image, service.next_image)]):

@@ -42,8 +42,9 @@ def describe_likeness(service: Service, siblings: tuple[str, ...]) -> LikeCompos
 
 
 def number_additional_slots(tables: ClusterTables, service: Service, version: int) -> dict[int, int]:
-    """Give the replicas of a version in slots beyond the number of replicas the highest numbers that it does not use.
-    Updates free the lowest slots first, so the containers end up with the numbers from 1, as under Compose."""
+    """Assign container numbers to a version's replicas whose slots exceed the number of replicas. They get the highest
+    numbers that the version does not use. Updates free the lowest slots first, so the containers end up numbered from
+    1, as under Compose."""
     if not service.replacement.has_canary:
         return {}
     replicas = tables.replicas_of(service).of_version(version)
@@ -85,8 +86,8 @@ def _version_of_restarts(tables: ClusterTables, service: Service) -> int:
 
 
 def _find_nodes_with_data(tables: ClusterTables, service: Service) -> dict[int, Mask]:
-    """Return where each slot that waits for its restart could use its data now. A container anywhere else has to go,
-    or `docker start` would revive it with old data."""
+    """Return, for each slot that waits for its restart, the nodes on which it could use its data now. A container
+    anywhere else must be removed, or `docker start` would revive it with old data."""
     waiting = restarts.slots_of(service.restarts, restarts.WAITS).tolist()
     return {slot: tables.volumes.with_all(of_slot(service.volumes, slot)) for slot in waiting}
 
@@ -108,8 +109,8 @@ def count_stopped(tables: ClusterTables, service: Service) -> int:
 
 
 def capture_restarts(tables: ClusterTables) -> list[object]:
-    """Return a value that changes when slots with kept containers cease to wait, or their data moves. No task tells
-    their hosts of that."""
+    """Return a value that changes when slots with kept containers stop waiting, or when their data moves. No task
+    changes in these cases, so their hosts would not learn of it otherwise."""
     captured: list[object] = []
     for service in filter(_keeps_containers, tables.services.restarting()):
         places = _find_nodes_with_data(tables, service).values() if service.volumes else ()

@@ -33,7 +33,7 @@ MAX_LASTING_MS = 300_000
 
 
 def observe_version(tables: ClusterTables, service: Service, version: Version) -> Version:
-    """Add to the current version of a service what its replicas show now."""
+    """Return the current version of a service, updated with the present state of its replicas."""
     runs = _observe_runs(tables, service, version.runs, tables.clock_ms)
     if tables.rules < Rules.SUCCESS_NEEDS_EVIDENCE:
         return replace(version, progress=_advance_progress(tables, service, version), runs=runs)
@@ -134,13 +134,15 @@ def _has_lasted(duration_ms: int, runs: Runs) -> bool:
 
 
 def record_outcome(tables: ClusterTables, service: Service) -> None:
-    """Store what the replicas of a service show. Must be called before a change ends them."""
+    """Store the outcome that the replicas of a service currently show. This must be called before a change stops
+    them."""
     if (version := _find_current(tables, service)) is not None:
         _store_current(tables, service, observe_version(tables, service, version))
 
 
 def record_crashes(tables: ClusterTables, service: Service, count: int, duration_ms: int) -> None:
-    """Record that replicas of the current version have crashed, the oldest of them after this time."""
+    """Record that `count` replicas of the current version have crashed, the oldest of them after running for
+    `duration_ms`."""
     version = _find_current(tables, service)
     if version is None or version.runs.has_lasted or service.spec.is_job:
         return
@@ -158,7 +160,8 @@ def record_crashes(tables: ClusterTables, service: Service, count: int, duration
 
 
 def list_recovered(tables: ClusterTables, now_ms: int) -> list[Service]:
-    """List the services that have stopped crashing by this time. An idle log would not learn that it has come."""
+    """List the services that count as recovered from their crashes at `now_ms`. Without this check, an idle log would
+    never record that this time has come."""
     recovered = []
     for name in sorted(tables.releases.crashing):
         service = tables.services.find(name)

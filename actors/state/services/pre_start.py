@@ -53,7 +53,8 @@ def list_kept_steps(services: Iterable[Service], kept: tuple[str, ...]) -> tuple
 
 
 def check_keeps_image(tables: ClusterTables, service: Service, spec: ServiceSpec) -> None:
-    """Refuse another image for a service alone, because it would start without its migration."""
+    """Raise Refused if a service with `pre_start` steps would get another image without them, because it would start
+    without its migration."""
     if spec.image != service.spec.image and steps_of(service, tables.services):
         why = f"{service.name} has pre_start steps, which have to run before its new image"
         raise Refused("invalid", f"{why}; change the image in its Compose file, and deploy the stack")

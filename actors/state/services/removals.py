@@ -28,7 +28,8 @@ from .volume_sharing import declare_volumes, volumes_from_before_checks, withdra
 
 KEPT_MS = KEPT_DAYS * 86_400_000
 CLOCK_INTERVAL_MS = 3_600_000
-"""How often the time is logged meanwhile. A new leader continues from there, so restarts hardly delay the expiry."""
+"""How often the time is logged while removed services are being kept. A new leader continues from the logged time, so
+restarts hardly delay the expiry."""
 MAX_KEPT_WITHOUT_DATA = 1_000
 """Beyond this many removed services without anonymous volumes, the oldest are forgotten early."""
 
@@ -76,7 +77,7 @@ def describe_service(tables: ClusterTables, service: Service) -> Definition:
 
 
 def waits_for_time(tables: ClusterTables, now_ms: int) -> bool:
-    """Check whether the log needs to know the time."""
+    """Check whether the cluster clock has to be advanced in the log for the sake of removed services."""
     if not tables.removed:
         return False
     oldest, newest = next(iter(tables.removed.values())), next(reversed(tables.removed.values()))
@@ -115,7 +116,8 @@ def _kept_volumes(tables: ClusterTables, name: str) -> list[str]:
 
 
 def begin_departure(tables: ClusterTables, change: Change, service: Service, leaver: Leaver) -> bool:
-    """Let a service that a deployment omits wait for its removal. Returns whether that is news."""
+    """Let a service that a deployment omits wait for its removal. Returns whether its departure is new, or has changed
+    its phase."""
     record_outcome(tables, service)
     known = service.departure
     if known is None:

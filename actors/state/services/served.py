@@ -29,7 +29,7 @@ def has_served(tables: ClusterTables, service: Service) -> bool:
 
 
 def is_held_back(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a service has yet to start because it waits for a job, or for a service that has failed."""
+    """Check whether a service has not started yet because it waits for a job, or for a service that has failed."""
     if service.has_begun or not service.spec.replicas:
         return False
     dependencies = [tables.services.find(name) for name in service.spec.depends_on]
@@ -47,7 +47,7 @@ def has_way_back(service: Service) -> bool:
 
 
 def mark_unproven(tables: ClusterTables, service: Service) -> None:
-    """Record that the current version has yet to serve. Cron services have nothing to prove."""
+    """Record that the current version has not served yet. Cron services are exempt."""
     if tables.rules >= Rules.ROLLBACKS_RESTORE_WHAT_SERVED and not service.spec.is_cron:
         previous = None if service.previous is None else service.previous[0]
         service.unproven = (*[template for template in service.unproven if template == previous], service.template)

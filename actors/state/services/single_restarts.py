@@ -35,7 +35,7 @@ def _check_service(service: Service) -> None:
 
 
 def _find_slot(tables: ClusterTables, service: Service, number: int) -> int:
-    """Look among the replicas, and the slots whose replica has ended."""
+    """Find the slot of the replica with this number, including slots whose replica has ended. Raises Refused."""
     versions = dict.fromkeys(restarts.slots_of(service.restarts, *restarts.IDLE).tolist(), service.template)
     versions |= {task.slot: task.version for task in tables.replicas_of(service)}
     for slot, version in sorted(versions.items()):

@@ -104,7 +104,8 @@ def put_stack(
 
 
 def _set_likeness(tables: ClusterTables, change: Change, command: c.PutStack, *, was_like_compose: bool) -> None:
-    """Record whether the containers of a stack are like Compose's. It stays so unless a deployment says otherwise."""
+    """Record whether the containers of a stack are like Compose's. The setting is kept until a deployment changes
+    it."""
     is_like = was_like_compose if command.like_compose is None else command.like_compose
     services = tables.services.of_stack(command.name)
     joined = {name for service in services if not is_temporary(service.spec) for name in list_joined(service.spec)}

@@ -1,4 +1,4 @@
-"""Refuses deployments with which a database with standbys could not keep its promise."""
+"""Refuses deployments that would break the guarantees of a database with standbys."""
 
 from __future__ import annotations
 
@@ -71,7 +71,8 @@ def _check_database(tables: ClusterTables, stack: str, name: str, spec: ServiceS
 
 
 def _check_edition(tables: ClusterTables, stack: str, name: str, spec: ServiceSpec) -> None:
-    """Refuse a spec that has missed a major upgrade or its revert, or that is ahead of an upgrade."""
+    """Raise Refused if a spec still describes the database as it was before a major upgrade or its revert, or if it
+    already uses the new volume while the upgrade is in progress."""
     upgrade, volumes = tables.upgrades[name], volumes_of(spec, Owner(name, stack))
     if upgrade.is_active and upgrade.target.volume in volumes:
         raise Refused("invalid", f"{name} is still being upgraded; deploy this when the upgrade has finished")

@@ -38,7 +38,8 @@ def start_replicas(tables: ClusterTables, change: Change, service: Service) -> b
 
 
 def check_may_start(service: Service) -> None:
-    """Raise Refused if a service would be in its successor's way, or meet data that this has changed."""
+    """Raise Refused if a service was stopped for its successor. It would conflict with the successor, or find data that
+    the successor has changed."""
     if service.has_made_way:
         advice = "roll back the whole stack, or put the service back into its file"
         raise Refused("invalid", f"{service.name} was stopped for its successor; to run it again, {advice}")

@@ -20,13 +20,14 @@ _OWN = (
     *("ports", "hostname", "container_name", "container_labels", "networks"),
     *("engine_options", "force_update", "cluster", "standbys"),
 )
-"""The parts of the template that it does not copy from the other service: those about its program, and those by which
-clients or other programs would find it."""
+"""The fields of the template that a temporary service does not copy from its source: the fields about the program, and
+the fields by which clients or other programs would find it."""
 _SAME = ("description", "placement", "priority", *[field for field in TEMPLATE if field not in _OWN])
 
 
 def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryService) -> Outcome:
-    """The service belongs to the same stack, and so to its networks and volumes."""
+    """Create a temporary service. It belongs to the same stack as its source, and so shares that stack's networks and
+    volumes."""
     source = tables.services.known(command.source)
     if tables.services.find(command.name) is not None:
         raise Refused("exists", f"there is a service {command.name} already; try again")
@@ -60,8 +61,8 @@ def remove_overdue(tables: ClusterTables, change: Change) -> None:
 
 
 def spec_beside(name: str, spec: ServiceSpec) -> ServiceSpec:
-    """The replica waits, because the command is started in it once the user is connected. It ends in any case, as
-    nobody might remove it."""
+    """Build the spec of a temporary service from the spec of its source. The replica only sleeps, because the command
+    is started in it once the user is connected. It has a time limit, in case nobody removes it."""
     networks = {
         name: msgspec.structs.replace(network, aliases=(), ipv4_address="", ipv6_address="")
         for name, network in spec.networks.items()

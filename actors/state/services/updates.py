@@ -49,13 +49,15 @@ def _is_rolled_back(update: UpdateStatus | None) -> bool:
 
 
 def may_stop_first(record: ServiceRecord) -> bool:
-    """Whether the current update or rollback only starts first by default, and so not if there is no room for that."""
+    """Whether the current update or rollback is only start-first by default, and may therefore stop first if there is
+    no room."""
     policy = record.spec.rollback if _is_rolled_back(record.update) else record.spec.update
     return record.replacement.has_canary and not policy.order
 
 
 def need_to_listen(service: Service) -> Listening:
-    """Say whether new replicas wait for their ports. They only do so if others serve meanwhile."""
+    """Say whether new replicas must listen on their ports before they count as running. This only applies if other
+    replicas serve in the meantime."""
     if _is_on_trial(service):
         return "required"
     is_updating = service.update is not None and service.update.completed_ms is None and service.update.previous_ran
@@ -63,7 +65,8 @@ def need_to_listen(service: Service) -> Listening:
 
 
 def must_reopen_ports(service: Service, rules: int) -> bool:
-    """Check whether new replicas fail without the ports that were open. That helps if the old ones would return."""
+    """Check whether new replicas fail unless they open the ports that were open before. That is only useful if a
+    failure would bring the old replicas back."""
     return _is_undone_on_failure(service, rules) and _is_undone_by_default(service, rules)
 
 
@@ -96,7 +99,7 @@ def record_previous(service: Service, tables: ClusterTables, template: int, comp
 
 
 def go_on(service: Service, change: Change, clock_ms: int) -> None:
-    """The next change by a user ends a pause."""
+    """Resume a paused update or rollback. A user's next change does this."""
     paused = service.update
     if paused is not None and paused.state in PAUSED.values():
         begin(service, change, "rollback_started" if paused.state == "rollback_paused" else "updating", clock_ms)
@@ -193,8 +196,8 @@ def _is_undone_on_failure(service: Service, rules: int) -> bool:
 def roll_back(
     service: Service, change: Change, clock_ms: int, cause: Cause | None = None, *, keeps_count: bool = False
 ) -> None:
-    """Return to the spec before the update. Replicas that were not replaced yet stay. keeps_count: the number of
-    replicas is not part of a version, except in older logs."""
+    """Return to the spec before the update. Replicas that were not replaced yet stay. With `keeps_count`, the number of
+    replicas stays as it is; only older logs treat it as part of a version."""
     previous = service.previous
     assert previous is not None, "there is nothing to roll back to"
     image = pinned_image(service, previous[0]) if change.rules >= Rules.VERSIONS_KEEP_IMAGES else ""
@@ -229,9 +232,9 @@ def become(
     keeps_previous: bool = False,
     image: str = "",
 ) -> bool:
-    """Set a spec, and return whether running replicas have to be replaced. If its template existed before, it keeps
-    its number, so that replicas from that time count as up to date. keeps_previous: see `stays_previous`. image:
-    the one that the service keeps, which that template must have had, too."""
+    """Set a spec, and return whether running replicas have to be replaced. If its template existed before, it keeps its
+    number, so that replicas from that time count as up to date. keeps_previous: see `stays_previous`. image: the image
+    that the service keeps. An earlier template is only reused if it had the same image."""
     before = (service.template, service.spec)
     is_new = not service.version
     service.become(spec, index, scales=scales)
@@ -262,8 +265,8 @@ def renew(service: Service, change: Change, tables: ClusterTables, image: str = 
 
 
 def stays_previous(tables: ClusterTables, service: Service) -> bool:
-    """Check whether the next update would return to the previous version, because the current one has not taken its
-    place."""
+    """Check whether `previous` should stay the rollback target of the next update, because the current version has not
+    proved itself."""
     if tables.rules < Rules.UPDATES_RETURN_TO_WHAT_RAN:
         is_doubtful = is_unproven(service) or _is_on_trial(service)
         is_skipped = tables.rules >= Rules.PAUSED_UPDATES_STOP and has_failed(service)
@@ -282,13 +285,13 @@ def stays_previous(tables: ClusterTables, service: Service) -> bool:
 
 
 def has_failed(service: Service) -> bool:
-    """Whether its update is paused because of failures. A rollback never leads to such a version."""
+    """Whether the service's update is paused because of failures. A rollback never returns to such a version."""
     return service.is_paused and service.update is not None and service.update.failures > 0
 
 
 def _is_on_trial(service: Service) -> bool:
-    """Whether its version replaces one that served, and has yet to prove itself. Until then, its replicas must not end,
-    and no rollback leads to it."""
+    """Whether the service's version is replacing one that served, and has not proved itself yet. Until it has, its
+    replicas must not exit, and no rollback returns to it."""
     update = service.update
     return update is not None and update.state == "updating" and update.previous_ran and service.replacement.has_canary
 

@@ -78,7 +78,8 @@ def withdraw_forgotten_volumes(change: Change, service: Service, restored: Servi
 
 
 def check_no_successor(removed: RemovedService, others: Sequence[Service]) -> None:
-    """Raise Refused if another service has got its volume meanwhile, as after a rename. Both would write to it."""
+    """Raise Refused if another service has taken over a volume of the removed service, as after a rename. If the
+    removed service returned, both would write to that volume."""
     for other in others:
         for volume in _volumes_taken_over(removed, other):
             advice = f"remove {other.name} first" + (", or roll back the whole stack" if removed.stack else "")
@@ -96,7 +97,8 @@ def _volumes_taken_over(removed: RemovedService, other: Service) -> list[str]:
 
 
 class VolumeSharing:
-    """Answers for many templates at once, as long as no service changes."""
+    """Determines the allowed writers of volumes for many templates. An instance is only valid as long as no service
+    changes."""
 
     def __init__(self, services: ServiceTable) -> None:
         self._services = services

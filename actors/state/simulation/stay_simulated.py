@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 
 
 def runtimes_changed(tables: ClusterTables, *, was_real: bool, since: int) -> None:
-    """The first node has got a runtime, or the last one has lost it. Services that were last changed up to the log
-    index `since` are from the time before."""
+    """Mark the services that stay simulated, after the first node has gained a runtime or the last node has lost it.
+    Services whose last change has a log index up to `since` count as older than this event."""
     is_real = tables.nodes.has_real
     if tables.rules < Rules.SIMULATIONS_STAY or is_real == was_real:
         return
@@ -35,7 +35,8 @@ def runtimes_changed(tables: ClusterTables, *, was_real: bool, since: int) -> No
 
 
 def _has_run(tables: ClusterTables, service: Service) -> bool:
-    """Whether a replica was simulated. Nodes with a runtime start none before they have reported it."""
+    """Whether a replica of the service has run in simulation. Nodes with a runtime start no replicas before they have
+    reported that runtime."""
     return bool(service.history or tables.tasks.of_service(service.number).at_least(TaskState.RUNNING))
 
 
@@ -45,5 +46,5 @@ def is_kept(tables: ClusterTables, service: Service) -> bool:
 
 
 def end(service: Service) -> None:
-    """All replicas run for real, at once."""
+    """End the simulation of a service, so that all its replicas run for real from now on."""
     service.simulated_until = 0

@@ -1,7 +1,7 @@
 """The simulated usage of replicas: a constant for each, and its share of the demand on the service.
 
-The leader tells agents how many replicas share the demand and for how long it has been set, like a load balancer. The
-agents answer with the usage of their own replicas (control/usage.py).
+The leader tells agents how many replicas share the demand and for how long it has been set, like a load balancer
+(`leader/services/usage_rounds.py`). The agents answer with the usage of their own replicas (`replicas/usage.py`).
 """
 
 from __future__ import annotations
@@ -32,7 +32,8 @@ def has_steps(how: Simulated) -> bool:
 
 
 def waits_for_its_beginning(service: Service) -> bool:
-    """Whether demand in steps starts when the cluster clock next advances. Users' requests contain no reliable time."""
+    """Whether the service has a stepped demand that starts when the cluster clock next advances. It cannot start
+    earlier, because users' requests contain no reliable time."""
     return service.demand_ms is None and has_steps(service.spec.simulate)
 
 

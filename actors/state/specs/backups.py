@@ -18,8 +18,8 @@ class _Settings(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, f
 
 
 class Keep(_Settings, frozen=True, kw_only=True):
-    """How many backups are kept: the last ones, and the last one of each of the given number of hours, days, … Without
-    any number, all are kept."""
+    """How many backups are kept: the `last` few, and the newest one in each of the given number of hours, days, weeks,
+    months and years. If no number is given, all backups are kept."""
 
     last: Count = 0
     hourly: Count = 0
@@ -36,10 +36,9 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
     `sftp:backup@10.0.0.9:/srv/backups`. schedule: as for cron services; empty: only on request. before: a command that
     runs in a replica of the service before the copy, for example to write a dump into the volume; it is ended after
     `before_timeout_s`. pause: replicas that use the volume are paused while the last changes are copied. env: variables
-    for restic, such as the credentials of S3.
-    restore_after_s: after the host with the data has been down for this time, the service continues with the newest
-    backup on another one. None: it waits for its host.
-    project_path: of a directory, as in the Compose file. Its backups are also found by that, and by its stack.
+    for restic, such as the credentials of S3. restore_after_s: after the host with the data has been down for this
+    time, the service continues with the newest backup on another one. None: it waits for its host. project_path: for a
+    directory, its path as written in the Compose file. Its backups can also be found by this path and its stack.
     never_pause: the user has written `pause: false`. Otherwise, a deployment sets `pause` for a database
     (`frontdoor/services/backup_settings.py`).
     """
@@ -79,7 +78,8 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
 
 
 class RedisServer(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A service that has to save what it holds before its volume is backed up. Its command names the other fields."""
+    """A Redis service that has to save its data to disk before its volume is backed up. `port` and `password` are taken
+    from its command."""
 
     service: str
     port: str

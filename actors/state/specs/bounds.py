@@ -19,7 +19,7 @@ MAX_NOTES = 100
 MAX_DEVICES = 32
 """The maximum number of GPU devices of a node that can be allocated separately."""
 WHOLE = 1_000
-"""The milli of a whole device."""
+"""The number of thousandths (milli) in a whole device."""
 
 
 def between(least: float, most: float) -> msgspec.Meta:

@@ -28,7 +28,7 @@ ATTRIBUTES = (
 LABELS = "node.labels."
 _WITH_ALIASES = ("node.hostname", "node.platform.arch")
 _OR = " or "
-"""Separates the names in their values."""
+"""Separates alternative names in the values of the attributes in `_WITH_ALIASES`."""
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
 """Swarm uses the kernel's names for architectures, and images use Go's."""
 _SPELLING = re.compile(r"\s*(?:(?P<labels>(?:node|engine)\.labels\.)|node\.[\w.]+)", re.ASCII | re.IGNORECASE)
@@ -40,7 +40,8 @@ _RULE = re.compile(
     r"([\w.\-/]+)\s*(==|!=|<=|>=|<|>|\bnot\s+in\b|\bin\b|\bis\s+not\s+set\b|\bis\s+set\b)\s*(.*)",
     re.ASCII | re.DOTALL,
 )
-"""The rule must be stripped first, because searching for its end would otherwise take quadratic time."""
+"""Matches a constraint. Strip the text first, because skipping trailing whitespace in the pattern would take quadratic
+time."""
 LONGEST = 2_000
 _ORDERS: dict[str, Callable[[float, float], bool]] = {"<": lt, "<=": le, ">": gt, ">=": ge}
 _LISTS = ("in", "not in")
@@ -131,7 +132,7 @@ def parse(rule: str) -> Constraint:
 
 
 def _taken_apart(rule: str) -> re.Match[str] | None:
-    """Attribute, operator, values."""
+    """Match a rule. The groups are the attribute, the operator and the values."""
     return _RULE.fullmatch(rule.strip(string.whitespace))
 
 

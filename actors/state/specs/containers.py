@@ -29,7 +29,8 @@ class _Part(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
 
 
 def security_option(text: str) -> tuple[str, str]:
-    """The name and the value, which is empty if there is none: `seccomp=unconfined`, also with a colon."""
+    """Split a security option such as `seccomp=unconfined` into its name and its value, which may be empty. A colon
+    also works as the separator."""
     name = text.replace(":", "=", 1).partition("=")[0]
     return name, text[len(name) + 1 :]
 
@@ -160,7 +161,7 @@ class EngineOptions(_Part, frozen=True, kw_only=True):
     platform: the variant of the image to pull, such as `linux/arm64`. runtime: the program that runs the container,
     such as `nvidia`. cpuset: the processors that it may use, such as `0-3`. cgroup, userns_mode and uts: `host` shares
     that namespace with the machine. unset_env: variables of the image that are removed. post_start: commands that run
-    in the container after its start, one after the other. endpoint_mode: whether the name of the service leads to an
+    in the container after its start, one after the other. endpoint_mode: whether the name of the service resolves to an
     address of the service (`vip`), or to the addresses of all its replicas (`dnsrr`). pre_stop: commands that run
     before the stop signal. ipc_of, pid_of: `service:NAME` or `container:NAME`, whose namespace the container shares.
     """
@@ -182,7 +183,7 @@ class EngineOptions(_Part, frozen=True, kw_only=True):
     ipc_of: str = ""
     pid_of: str = ""
     volume_image: str = ""
-    """The image that fills empty volumes with `nocopy` instead, if the engine has it."""
+    """An image from which empty `nocopy` volumes are filled instead of the service's own, if the engine has it."""
 
 
 class Logging(_Part, frozen=True, kw_only=True):
@@ -196,7 +197,7 @@ class Logging(_Part, frozen=True, kw_only=True):
 
     @property
     def only_rotates(self) -> bool:
-        """Whether its driver and options say no more than its sizes do."""
+        """Whether the driver and the options specify nothing but log rotation, which the sizes already express."""
         return self.driver in ("", JSON_FILE) and all(name in ROTATION for name in self.options)
 
     def without_driver(self) -> Logging:

@@ -1,8 +1,8 @@
 """Recognizes credentials in the texts of a spec, which responses hide.
 
 Secrets are the right place for passwords, but most images also read them from variables, and Compose files put them
-into commands. What is hidden can be sent back: it then keeps its value. So what counts as a credential decides what log
-entries mean, and a change needs new rules (`state/rules.py`).
+into commands. A hidden credential can be sent back, and then keeps its value. So what counts as a credential decides
+what log entries mean, and a change needs new rules (`state/rules.py`).
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ _OPTIONS = (
     (re.compile("mysql|mariadb"), re.compile(r"[\s\0]-p(?P<value>[^\s\0]+)")),
     (re.compile("redis|valkey"), re.compile(r"[\s\0]-a[\s\0]+(?P<value>[^\s\0]+)")),
 )
-"""Programs whose options for passwords have no telling name."""
+"""Programs whose password options cannot be recognized by name, each with the pattern of its option."""
 
 
 @lru_cache(4096)
@@ -81,7 +81,7 @@ def hidden_text(text: str, name: str = "") -> str:
 
 
 def replaced(text: str, places: Places, change: Callable[[str], str]) -> str:
-    """The text with what `change` makes of each of these places."""
+    """Return the text with each of these places replaced by the result of `change`."""
     parts, at = [], 0
     for start, end in places:
         parts += [text[at:start], change(text[start:end])]

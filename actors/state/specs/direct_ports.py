@@ -16,7 +16,7 @@ DIRECT_LABEL = "direct-ports"
 
 
 def has_direct_ports(spec: ServiceSpec) -> bool:
-    """Check both notations."""
+    """Check whether a spec has direct ports, in either notation."""
     return DIRECT_LABEL in spec.labels if spec.direct_ports is None else spec.direct_ports
 
 
@@ -37,8 +37,8 @@ def with_host_ports(spec: ServiceSpec) -> ServiceSpec:
 
 
 def is_proxied(port: HostPort) -> bool:
-    """Check whether a port has a fixed number, at which other machines reach the proxy, and nothing tells the replicas
-    who they are."""
+    """Check whether other machines reach a port through the proxy at a fixed number, without the PROXY protocol to tell
+    the replicas the client's address."""
     is_local = bool(port.host_ip) and ip_address(port.host_ip).is_loopback
     return port.mode == "ingress" and port.published > 0 and not (is_local or port.proxy_protocol)
 

@@ -9,7 +9,7 @@ _OF_THE_SYSTEM = (
     *("/", "/etc", "/tmp", "/usr", "/var", "/var/log", "/var/tmp"),
     *("/var/lib/containers", "/var/lib/docker", "/var/lib/docker/volumes"),
 )
-"""Every host has its own, but what is below them can be data."""
+"""Directories of the system that every host has for itself. They are not data, but their subdirectories can be."""
 _TREES_OF_THE_SYSTEM = (
     *("/dev", "/proc", "/sys", "/run", "/var/run", "/var/lock", "/tmp/.X11-unix"),
     *("/bin", "/boot", "/lib", "/lib64", "/sbin", "/usr/bin", "/usr/lib", "/usr/lib64", "/usr/local/bin", "/usr/sbin"),

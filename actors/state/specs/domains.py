@@ -1,4 +1,4 @@
-"""The domains of services, and which published port leads to each."""
+"""The domains of services, and the published port that serves each."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .credentials import HIDDEN
 from .service import Domain, HostPort, ServiceSpec, has_docker_ports, wanted_runtime
 
 DEFAULT_PORT = HostPort(published=0, target=80, mode="ingress", host_ip="127.0.0.1")
-"""What a domain leads to if neither it nor its service names a port."""
+"""The port that a domain routes to if neither the domain nor its service names one."""
 
 
 class Site(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -53,7 +53,7 @@ def claims_of(services: Iterable[tuple[str, str, ServiceSpec]]) -> tuple[PortCla
 
 
 def port_of(spec: ServiceSpec, domain: Domain) -> HostPort | None:
-    """The published port that leads to the domain's target. None if there is none."""
+    """Find the published port that forwards to the domain's target. None if there is none."""
     for port in spec.ports:
         is_http = (port.mode, port.protocol, port.proxy_protocol) == ("ingress", "tcp", False)
         # Sticky sessions are told by their address in 127.0.0.0/8 (`programs/proxy/sticky.py`).
@@ -74,7 +74,7 @@ def list_own_ports(spec: ServiceSpec) -> list[HostPort]:
 
 
 def domain_ports(spec: ServiceSpec) -> tuple[int, ...]:
-    """The ports in the replicas that domains lead to. 0 stands for the default port if no domain names it."""
+    """The ports in the replicas that domains route to. 0 stands for the default port if no domain names it."""
     is_named = any(domain.target == DEFAULT_PORT.target for domain in spec.domains)
     ports = [port for domain in spec.domains if not domain.redirect and (port := port_of(spec, domain)) is not None]
     numbers = [0 if port == DEFAULT_PORT and not is_named else port.target or port.published for port in ports]
@@ -94,7 +94,7 @@ def address_of(port: HostPort) -> HostPort:
 
 
 def list_port_aliases(before: ServiceSpec, spec: ServiceSpec) -> tuple[tuple[HostPort, HostPort], ...]:
-    """Pair the ports to which domains led before with the new ports that they lead to now."""
+    """Pair each port that a domain routed to before with the new port that it routes to now."""
     former = {(domain.name, domain.path): port_of(before, domain) for domain in before.domains if not domain.redirect}
     existing = [address_of(port) for port in before.ports if port.mode == "ingress"]
     replaced: dict[HostPort, list[HostPort]] = {}
@@ -159,7 +159,7 @@ def with_ports(spec: ServiceSpec) -> ServiceSpec:
 
 
 def _with_first_port_proxied(spec: ServiceSpec) -> ServiceSpec:
-    """Let domains without a target lead to the first TCP port, although Docker publishes that."""
+    """Make domains without a target route to the first TCP port, although Docker publishes that port."""
     first = next((port for port in spec.ports if port.protocol == "tcp"), None)
     if first is None or first.mode != "host":
         return spec

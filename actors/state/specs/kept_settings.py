@@ -26,8 +26,9 @@ def keep_settings(
     stack: StackDefaults = NO_DEFAULTS,
     removed: ServiceSpec | None = None,
 ) -> ServiceSpec:
-    """Return the spec that is stored in place of `before`. With `keeps_replicas`, its number of replicas is ignored.
-    A service that returns keeps what Docker had of it when it was `removed`."""
+    """Return the spec to store in place of `before`. With `keeps_replicas`, the number of replicas in `spec` is
+    ignored. A service that returns after a removal keeps the ports and networks that its `removed` spec had left to
+    Docker."""
     replicas = before.replicas if keeps_replicas and before is not None else spec.replicas
     kept = assign_publishers(keep_tie(spec, before), before, removed, replicas, stack)
     return spec if kept is spec else tidied(kept)
@@ -55,8 +56,8 @@ def keep_in_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec
 
 
 def request_rollback(restored: ServiceSpec, current: ServiceSpec) -> ServiceSpec:
-    """Turn an earlier spec into a request for `keep_settings`. With the same directories, the service stays on the host
-    that has their newest data. Direct ports end if there is nothing else to undo."""
+    """Turn an earlier spec into a request for `keep_settings`. If both specs mount the same directories, the service
+    stays on the host that has their newest data. Direct ports are only turned off if there is nothing else to undo."""
     restored = on_current_host(restored, current)
     if tie_of(current) not in ((), tie_of(restored)) and _directories(restored) == _directories(current):
         restored = with_tie(restored, (), as_label=False)

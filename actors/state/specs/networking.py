@@ -1,7 +1,7 @@
-"""What a stack has of Docker's networking, after a takeover or `docker_networks: true`.
+"""Records which parts of Docker's networking a stack uses, after a takeover or `docker_networks: true`.
 
-Other stacks have no such record. It outlasts the services, so that nothing opens when the stack returns. These
-functions decide what log entries mean, so a change needs new rules (`state/rules.py`).
+Other stacks have no such record. It outlasts the services, so that no port is newly exposed when the stack is deployed
+again. These functions decide what log entries mean, so a change needs new rules (`state/rules.py`).
 """
 
 from __future__ import annotations

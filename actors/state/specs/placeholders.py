@@ -15,7 +15,8 @@ from .containers import Mount
 from .service import ServiceSpec
 
 SLOT = "{{.Task.Slot}}"
-"""In the name of a volume: each replica has its own, and stays with it."""
+"""The placeholder for the slot. In the name of a volume, it gives each replica its own volume, and keeps the replica
+with it."""
 _OF_REPLICAS = (
     *("Task.ID", "Task.Name", "Task.Slot"),
     *("Node.ID", "Node.Hostname", "Node.Platform.OS", "Node.Platform.Architecture"),
@@ -58,12 +59,12 @@ def of_replica(spec: ServiceSpec, values: Mapping[str, str]) -> ServiceSpec:
 
 
 def example(text: str) -> str:
-    """What a text could become in a replica."""
+    """Return an example of what a text could become in a replica, by filling in its placeholders."""
     return _PLACEHOLDER.sub(lambda found: "1" if found["field"] in _OF_REPLICAS else found[0], text)
 
 
 def is_unsupported(text: str) -> bool:
-    """Whether it has an expression that Swarm might replace, but that stays as it is here."""
+    """Whether the text has an expression that Swarm might replace, but that Raftyard leaves as it is."""
     return _MEANT_FOR_SWARM.search(example(of_service(ServiceSpec(hostname=text), "").hostname)) is not None
 
 
@@ -72,7 +73,8 @@ def has_braces(spec: ServiceSpec) -> bool:
 
 
 def needs_newer_nodes(spec: ServiceSpec) -> bool:
-    """Whether it has placeholders besides the slot in the names of volumes, which was the first to be supported."""
+    """Whether the spec uses placeholders that older nodes do not support. They only support the slot in the names of
+    volumes."""
     if not has_braces(spec):
         return False
     others = replace(spec, volumes=tuple([mount for mount in spec.volumes if mount.type != "volume"]))

@@ -1,6 +1,6 @@
 """Decides who publishes a port: Docker, if the stored port has `mode: host`, and otherwise our proxy.
 
-The first of these that says something counts:
+The first of these settings that is present decides:
 
 1. The port's own `mode: host`.
 2. The service's `direct_ports`, stated or stored. `up` states it for a new proxy or mail server.
@@ -43,7 +43,8 @@ NO_DEFAULTS = StackDefaults()
 def choose_docker_ports(
     spec: ServiceSpec, before: ServiceSpec | None, removed: ServiceSpec | None, replicas: int, stack: StackDefaults
 ) -> DockerPorts:
-    """Decide for a spec that replaces `before`, or whose service returns after it was `removed`."""
+    """Decide which ports Docker publishes, for a spec that replaces `before`, or whose service returns after it was
+    `removed`."""
     former = before or removed
     if spec.direct_ports is False:
         return "none"
@@ -70,7 +71,8 @@ def _follows_default(spec: ServiceSpec, former: ServiceSpec, replicas: int) -> b
 
 
 def _stays_with_docker(spec: ServiceSpec, former: ServiceSpec | None, replicas: int, stack: StackDefaults) -> bool:
-    """Judge by the specs alone, which is all that rollbacks of single services and entries of rules 17 have."""
+    """Check from the specs alone whether Docker keeps publishing the ports. Rollbacks of single services, and log
+    entries under rules 17, have nothing else to go by."""
     if not (stack.network_nodes or find_nodes([spec, former or spec])):
         return False
     if has_docker_ports(former or spec):

@@ -40,7 +40,7 @@ def _adds_volumes(service: Service, spec: ServiceSpec) -> bool:
 
 
 def is_news(tables: ClusterTables, listener: Listener) -> bool:
-    """Check whether the state has yet to record what a host says about a replica."""
+    """Check whether a host's report about a listening replica contains anything that the state has not recorded yet."""
     service = _find_service(tables, listener.task)
     if service is None:
         return False
@@ -80,7 +80,7 @@ def _list_opened(service: Service) -> tuple[int, ...]:
 
 
 def has_unopened_port(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a domain leads to a port on which no replica of the current version has listened yet."""
+    """Check whether a domain routes to a port on which no replica of the current version has listened yet."""
     spec = service.spec
     if not spec.domains or spec.is_job or not service.replicas or tables.rules < Rules.SUCCESS_NEEDS_EVIDENCE:
         return False
@@ -102,14 +102,16 @@ def has_failed_first_start(service: Service | ServiceRecord) -> bool:
 
 
 def without_hiding_restart(service: Service, policy: RestartPolicy) -> RestartPolicy:
-    """Drop a restart that we have inferred if a first start has failed. The second one would skip the import."""
+    """Turn off an inferred restart policy if the first start has failed, because a second start would skip the
+    import."""
     if service.has_inferred_restart and service.is_first_start and has_failed_first_start(service):
         return replace(policy, condition="none")
     return policy
 
 
 def adopt_running_sites(tables: ClusterTables) -> None:
-    """Accept the versions that were deployed before hosts reported anything."""
+    """Treat the domain ports of all existing services as opened, because they were deployed before hosts reported
+    that."""
     for service in tables.services:
         if service.spec.domains:
             service.opened_ports = service.template, tuple(sorted(domain_ports(service.spec)))

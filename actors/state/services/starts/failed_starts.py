@@ -9,7 +9,8 @@ from ...values.records import Template
 
 
 def with_consequences(template: Template, service: Service) -> Template:
-    """Complete the template of a service's current version."""
+    """Add to the template of a service's current version what should happen if a replica fails to start during an
+    update."""
     if service.update is None or service.update.state != "updating":
         return template
     replacement = service.replacement

@@ -1,4 +1,4 @@
-"""Says whose first start is watched (`evidence.py`). No log entry depends on this."""
+"""Determines which services have their first start watched (`evidence.py`). No log entry depends on this."""
 
 from __future__ import annotations
 

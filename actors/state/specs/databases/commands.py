@@ -14,9 +14,9 @@ _BEFORE_PROGRAM = re.compile(r"exec|then|else|nohup|--|-[elux]*c[elux]*|.*\.sh")
 """The words of a command after which a program is named."""
 _USER_SWITCHES = ("gosu", "su-exec")
 _LAUNCHERS = frozenset("env timeout time nice ionice numactl setsid stdbuf sudo tini dumb-init".split())
-"""They run the program that follows their options."""
+"""Programs that run the program named after their options."""
 _OPTION_WITH_WORD = re.compile(r"-[a-zA-Z]*[ug]|--user|--group|--interleave")
-"""The value of such an option of a launcher can look like the program: `sudo -u postgres psql`."""
+"""Matches the options of launchers whose value could be mistaken for the program, as in `sudo -u postgres psql`."""
 _VARIABLE = re.compile(r"[A-Z_][A-Z0-9_]*")
 _CLIENT = re.compile(r"psql|pg_(?!ctl)\w+|\w+db|pgbench")
 """Matches database clients, whose arguments can look like a program: `pg_dump -c postgres` dumps the database with that

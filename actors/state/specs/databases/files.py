@@ -26,9 +26,10 @@ from .commands import (
 from .images import MYSQL, POSTGRES, REDIS, Database, find_database
 
 _OF_TASK = "{{.Task."
-"""With such a placeholder in a name or path, each replica has its own."""
+"""If a volume's name or path contains such a placeholder, each replica has its own volume."""
 _IN_OWN_IMAGES = (POSTGRES, MYSQL)
-"""The databases that are recognised in any image. Other programs use the directories of the others, too."""
+"""The databases that are also recognised in custom images. The others are not, because unrelated programs use the same
+directories."""
 _MAJOR = re.compile(r"/var/lib/postgresql/(\d+)")
 _SETTINGS_FOLDER = re.compile(r"/etc(/|$)|/(conf|config|conf\.d)/?$")
 
@@ -41,9 +42,11 @@ class DatabaseFiles(msgspec.Struct, frozen=True, kw_only=True):
     location: str = ""
     database: Database = POSTGRES
     is_server: bool = False
-    """True also for a server without a `location`, whose configuration may name other files."""
+    """Whether the service runs a server. This is also true for a server without a `location`, whose configuration may
+    name other files."""
     own_folder: str = ""
-    """The name of the folder within the mount that the service has chosen for the files, if it has."""
+    """The name of the folder within the mount that the service has chosen for the files. Empty if it has chosen
+    none."""
 
     @property
     def is_in_network(self) -> bool:
@@ -119,8 +122,8 @@ def is_database_server(spec: ServiceSpec) -> bool:
 
 
 def is_lasting_database(spec: ServiceSpec) -> bool:
-    """Check whether a service is a database server that is never meant to end. An import may also run a server for a
-    while, or be built from a database's image, and must not be repeated."""
+    """Check whether a service is a database server that is meant to run indefinitely. An import may also run a server
+    for a while, or be built from a database's image, but must not be repeated."""
     if not is_database_server(spec):
         return False
     has_check = spec.healthcheck is not None and not spec.healthcheck.disable
