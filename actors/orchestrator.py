@@ -356,7 +356,8 @@ class Orchestrator(Actor):
         return request.cluster not in self._stopping and data.spec.version >= request.log_index
 
     def record_founding(self, command: ClusterCommand, done: Callable[[], None]) -> None:
-        """Propose a change to the first nodes of nested clusters. If it is refused, another host was faster."""
+        """Record in the log of cluster 0 which nodes a nested cluster starts with, or remove that record. If it is
+        refused, another host was faster."""
         self._record(command).on_settled(lambda _: done())
 
     def _record(self, command: ClusterCommand, by: Author = NOBODY) -> Promise[int]:

@@ -886,8 +886,8 @@ class Danger(TypedDict):
     """`service-removed`, `data-left`, `data-deleted`, `starts-empty`, `other-data`, `second-writer`, `older-database`,
     `older-program`, `job-returns`, `earlier-settings`, `backups-removed`, `copies-removed`, `replicas-stop`,
     `domain-removed`, `domain-opened`, `guard-removed`, `credential-removed`, `older-credential`, `default-credential`,
-    `tie-removed`, `direct-ports-removed`, `port-opened`, `visitors-trusted`, `network-edited` or `networks-replaced`.
-    `more` counts those after the first 100. New versions can add kinds."""
+    `tie-removed`, `direct-ports-removed`, `port-opened`, `local-port-opened`, `visitors-trusted`, `network-edited` or
+    `networks-replaced`. `more` counts the dangers after the first 100. New versions can add kinds."""
     service: str
     sentence: str
     is_deleted: NotRequired[bool]

@@ -209,8 +209,8 @@ class Member(Proposer):
         self._timer_ns = NEVER_NS
         """When the timer fires. NEVER_NS without a timer."""
         self._stalled = 0, 0
-        """The total time for which the process had stalled, as read when each of the last two timers was set. The
-        leader's last message arrived after the first reading."""
+        """The values of `system.stalled_ns` when the previous timer and the current one were set. Stalls are measured
+        from the older value, so that all stalls since the leader's last message are included."""
         self._last_written = 0
         """The last index that was passed to the storage."""
         self._extension = -1, 0

@@ -51,8 +51,9 @@ class ChannelTurn(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class StartChannel(Message, frozen=True, kw_only=True, gc=False):
-    """To an engine: connect to the replica of a task. The answer is a `NodeAnswer` of `name` with `{"channel": its ID,
-    "problem": why there is none}`. Engines without this replica do not answer."""
+    """To an engine: connect to the replica of a task. The answer is a `NodeAnswer` whose `node` is `name`, and whose
+    value is `{"channel": the channel's ID, "problem": why no channel was opened}`. Engines without this replica do not
+    answer."""
 
     ref: int
     reply_to: str
@@ -64,8 +65,8 @@ class StartChannel(Message, frozen=True, kw_only=True, gc=False):
 
 class TakeTurn(Message, frozen=True, kw_only=True, gc=False):
     """To the front door of the host that has the channel, which passes it on to its session. The answer is a
-    `NodeAnswer` of `name` with the fields of `responses.ChannelView`. The value None means that there is no such
-    channel."""
+    `NodeAnswer` whose `node` is `name`, and whose value has the fields of `responses.ChannelView`. The value None means
+    that there is no such channel."""
 
     ref: int
     reply_to: str

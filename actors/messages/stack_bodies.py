@@ -67,8 +67,8 @@ def _escape_dollars(value: Any) -> Any:
 
 
 def describe_namesakes(verb: str, name: str, services: Iterable[Mapping[str, Any]]) -> str | None:
-    """Return a warning if a new service is named like one of `services` is in its stack's Compose file, and None
-    otherwise."""
+    """Return a warning if the new service `name` may be a mistake for one of `services`, such as `web` for the stack's
+    service `shop_web`. Otherwise, return None."""
     meant = [
         service["name"]
         for service in services

@@ -105,7 +105,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     loop: Loop | None = None
     """Set if replicas keep ending."""
     attempts: int = 0
-    """How often the replica of that loop has ended in a row, as `ps` counts. The loop only has its last ends."""
+    """How often the replica of that loop has ended in a row, as `ps` counts. `loop.count` can be lower, because it only
+    counts the most recent ends."""
     exit: Exit | None = None
     """How the last replica ended, if it did not run or was not restarted."""
     is_rejected: bool = False
@@ -495,8 +496,9 @@ _LOCALHOST = "In a container, localhost is the container itself; reach another s
 
 
 def _has_called_itself(service: ServiceFacts, output: str) -> bool:
-    """Check whether a container has exited after it tried to reach another service on localhost, which a health check
-    may also do."""
+    """Check whether a container has exited after a connection to localhost was refused, which suggests that it looked
+    for another service there. Without an exit code, the refusal may come from its health check, so it does not
+    count."""
     has_exited = service.exit is not None and service.exit.code is not None
     return has_exited and service.has_own_network and is_localhost_refused(output)
 

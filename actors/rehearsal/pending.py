@@ -15,7 +15,8 @@ CERTAIN: tuple[Pending, ...] = ("return", "grace period")
 
 
 def find_pending(inside: Inside, hosts: SimulatedHosts) -> Pending | None:
-    """Return what may still change who is served, although no replica is starting."""
+    """Return what the cluster is still waiting for, such as an election or a restore, or None. Such a wait can change
+    which services answer, even if no replica is starting now."""
     if any(host.is_shutting_down or not (host.has_power or host.is_gone) for host in hosts.hosts):
         return "return"
     reachable = [name for host in hosts.list_reachable() for name in host.home.nodes]

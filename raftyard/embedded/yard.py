@@ -59,11 +59,11 @@ class Yard(Verbs):
             yard.deploy("compose.yaml", name="shop", within="30s")
             app = yard.wsgi_app
 
-    `runtime` is "simulated", "container", "process", or the last two. With `data`, the cluster is stored in that
-    directory, and real replicas keep running after `close`. `port` serves REST and the dashboard; 0 selects a free
-    one. With the virtual `clock`, time only passes while a verb waits, `seed` determines everything, `shape` is the
-    `cluster` of a scenario file, and `one_clock` is passed to `Virtual`. Further arguments are the settings of
-    `raftyard serve` in lower case.
+    `runtime` is "simulated", "container", "process", or the list ["container", "process"]. With `data`, the cluster is
+    stored in that directory, and real replicas keep running after `close`. `port` serves REST and the dashboard; 0
+    selects a free one. With the virtual `clock`, time only passes while a verb waits, `seed` determines everything,
+    `shape` is the `cluster` of a scenario file, and `one_clock` makes the timers, threads and clocks of your Pykka
+    actors follow virtual time, too. Further arguments are the settings of `raftyard serve` in lower case.
 
     Raises TypeError and ValueError for invalid arguments, and CannotStart.
     """

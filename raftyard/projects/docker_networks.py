@@ -22,7 +22,7 @@ def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> s
     stated = read_docker_networks(document)
     why = why_needs_our_networks({f"{stack}_{name}": spec for name, spec in specs.items()}) if stated is None else ""
     if not host.is_alone:
-        why = "Docker's end at one host"
+        why = "Docker's networks end at one host"
     for name, spec in specs.items():
         service = document["services"][name]
         has_ports = bool(service.get("ports")) and spec.direct_ports is not False

@@ -71,9 +71,9 @@ class Advice(NamedTuple):
 class Assembly:
     """A running server. If it cannot start, it raises CannotStart and leaves nothing behind.
 
-    It is one of several hosts if its data or the `order` says so. Without `has_ports`, it only has a WSGI application.
-    Port 0 selects a free port for the server, and opens none for the nodes. `simulated` replaces the usual virtual
-    clock.
+    It is one of several hosts if its stored data says so, or if `order` tells it to found or join a group of hosts.
+    Without `has_ports`, it only has a WSGI application. Port 0 selects a free port for the server, and opens none for
+    the nodes. `simulated` replaces the usual virtual clock.
     """
 
     def __init__(

@@ -47,17 +47,21 @@ class AccessComparison:
                     yield Danger(kind=kind, service=name, sentence=sentence)
 
     def list_new_ports(self) -> Iterator[Danger]:
-        """List the ports that open to other machines, and that no service has now. Only a rollback can open such a port
-        without the user asking for it."""
+        """List the ports that open, and that no service has now. Only a rollback can open a port without the user
+        asking for it."""
         for name, spec in self._after.items():
             old = self._before.get(name)
             # Without a fixed number, a port can only be recognised by its service and its target.
             unnumbered = [_target_of(port) for port in list_own_ports(old) if not port.published] if old else []
             for port in list_own_ports(spec):
                 is_known = _number_of(port) in self._earlier_ports if port.published else _target_of(port) in unnumbered
-                if not (is_known or _is_closed(port, spec) or is_loopback(self._address_of(port, spec))):
-                    sentence = f"Port {port.published or port.target}/{port.protocol} of {name} opens again."
-                    yield Danger(kind="port-opened", service=name, sentence=sentence)
+                if is_known or _is_closed(port, spec):
+                    continue
+                opens = f"Port {port.published or port.target}/{port.protocol} of {name} opens again"
+                if is_loopback(self._address_of(port, spec)):
+                    yield Danger(kind="local-port-opened", service=name, sentence=f"{opens}, to its own host only.")
+                else:
+                    yield Danger(kind="port-opened", service=name, sentence=f"{opens}.")
 
     def _compare_ports(self, name: str, spec: ServiceSpec, old: ServiceSpec | None) -> Iterator[Effect]:
         ports = [port for port in list_own_ports(spec) if not _is_closed(port, spec)]

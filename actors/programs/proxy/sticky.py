@@ -1,6 +1,7 @@
 """Sticky sessions: HAProxy puts each visitor into a group with a cookie, and connects from the address of that group.
 
-A group belongs to the host, and there to the replica, with the highest score for it (rendezvous hashing). So all
+Each group goes to the host with the highest score for that group, and then to that host's replica with the highest
+score (rendezvous hashing). So all
 proxies agree without a table, and when a replica ends, only its own groups move.
 """
 

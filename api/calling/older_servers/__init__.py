@@ -10,7 +10,7 @@ In these other places, a client only does without something:
     api/calling/rollouts.py                 0.3.0          waiting for a removal, which is done once it is accepted
     cli/client/lookups.py                   0.5.0          the states of replicas, for which `ps` lists tasks
     cli/client/remote_cluster.py            0.1.0          the names of hosts
-    cli/stacks/commands/rollback.py         0.5.0          asking before the rollback of a service
+    cli/stacks/rollbacks.py                 0.5.0          asking before the rollback of a service
     cli/stacks/dangers.py                   0.6.0          asking before a removal deletes data
     cli/stacks/deployment.py                0.5.0          recording the Git commit of a release
     cli/stacks/other_names.py               0.1.0          looking for volumes of projects with other names

@@ -1,7 +1,8 @@
 """Networks that span hosts in Podman, whose compatible API has too few settings for them.
 
 Podman's own resolver never asks another one for names without a dot, so these networks have none: replicas ask the
-connector directly. They therefore need it from the start, and networks that exist cannot be changed.
+connector directly. Replicas therefore need the connector as soon as they start. An existing network cannot be switched
+to this mode.
 """
 
 from __future__ import annotations

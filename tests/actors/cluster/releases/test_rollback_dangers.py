@@ -64,7 +64,7 @@ HISTORIES = {
     "job": ([web() | {"import": JOB}, web("web:2")], "job-returns!"),
     "changed job": ([{"import": JOB}, {"import": JOB | {"image": "import:2"}}], ""),
     "port": ([db(ports=["5432:5432"]), db()], "port-opened!"),
-    "local port": ([db(ports=["127.0.0.1:5432:5432"]), db()], ""),
+    "local port": ([db(ports=["127.0.0.1:5432:5432"]), db()], "local-port-opened"),
     "domain": ([web(**{"x-raftyard": {"domains": ["shop.localhost"]}}), web()], "domain-opened!"),
     "password": ([db(), db(**PASSWORD)], "credential-removed!"),
     "option": ([web(command="redis-server"), web(command="redis-server --requirepass hunter1")], "credential-removed!"),

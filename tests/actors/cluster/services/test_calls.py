@@ -316,9 +316,12 @@ def test_an_answer_follows_the_commit_without_another_question(yard: CheckedYard
     call = SubmitServiceCall(body={"container": {"name": "web", "replicas": 5}}, wait_s=5.0)
     steps = steps_until_answered(yard, call)
     assert steps == ["SubmitServiceCall", "Submit", *committed, "_Reconcile", *committed, "CallsFinished"]
-    steps = steps_until_answered(yard, ChangeService(service="web", body={"replicas": 2}))
+    steps = steps_until_answered(yard, ChangeService(service="api", body={"replicas": 2}, version=0))
     assert steps == ["ChangeService", "Submit", *committed, "Outcome"]
+    # Only the leader knows whether the spec that is replaced has data or credentials to lose.
     read = ["DescribeState", *committed, "NodeAnswer"]
+    steps = steps_until_answered(yard, ChangeService(service="web", body={"replicas": 2}))
+    assert steps == ["ChangeService", *read, "Submit", *committed, "Outcome"]
     steps = steps_until_answered(yard, ChangeService(service="web", body={"replicas": 3}, is_patch=True))
     assert steps == ["ChangeService", *read, "Submit", *committed, "Outcome"]
 

@@ -14,6 +14,7 @@ DATA_LEFT = ("data-left", "data-deleted", "starts-empty", "other-data")
 GUARD_REMOVED = ("guard-removed",)
 CREDENTIAL_REMOVED = ("credential-removed",)
 PORT_OPENED = ("port-opened",)
+LOCAL_PORT_OPENED = "local-port-opened"
 JOB_RETURNS = ("job-returns",)
 _REACH = ("closed", "local", "public")
 
@@ -114,7 +115,10 @@ class EffectsArePlanned(PromiseChecker):
         reach = self._find_db_port()
         if _REACH.index(reach) > _REACH.index(self._db_port):
             is_written = any(change.db_port == reach for change in self._plans.changes)
-            self.require(is_written or self._has_consent("db", PORT_OPENED), f"the database's port has become {reach}")
+            # A port that only its own host can reach has to be named, but need not be confirmed.
+            is_named = any(LOCAL_PORT_OPENED in change.list_dangers("db") for change in self._plans.changes)
+            is_allowed = is_written or self._has_consent("db", PORT_OPENED) or (reach == "local" and is_named)
+            self.require(is_allowed, f"the database's port has become {reach}")
             self._db_port = reach
 
     def _find_db_port(self) -> str:
