@@ -31,7 +31,7 @@ class Ticks:
 
     def __init__(self, context: Context, term: int) -> None:
         self.count = 0
-        """The number of ticks so far, including those that were left out."""
+        """The number of ticks so far, including skipped ticks."""
         self.passed = 0
         """How far the last tick has advanced the count."""
         self._context = context

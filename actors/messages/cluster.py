@@ -104,8 +104,8 @@ class LeaderView(Message, frozen=True, kw_only=True, gc=False):
 
 class ServicesWait(Message, frozen=True, kw_only=True, gc=False):
     """From the leader to the front door, for the event log: changes in which services have waiting replicas. `began`
-    lists (service, number of replicas, reason) for those that have started to wait, and `ended` those that no longer
-    wait. In the first message of a term, `all` lists every waiting service."""
+    lists (service, number of replicas, reason) for services that have started to wait, and `ended` the services that no
+    longer wait. In the first message of a term, `all` lists every waiting service."""
 
     term: int
     began: tuple[tuple[str, int, str], ...]

@@ -82,8 +82,8 @@ class OfferedPort(Message, frozen=True, kw_only=True, gc=False):
 
 
 class OfferPorts(Message, frozen=True, kw_only=True, gc=False):
-    """From a host's PortPublisher to those of the other hosts, repeatedly: all ports for which they can forward clients
-    to the sender."""
+    """From a host's PortPublisher to the other hosts' publishers, repeatedly: all ports for which they can forward
+    clients to the sender."""
 
     reply_to: str
     ports: tuple[OfferedPort, ...]

@@ -354,7 +354,7 @@ MAX_SHORT_TAIL = 10_000
 
 
 class OutputSelection(Message, frozen=True, kw_only=True, gc=False):
-    """Which output to read: that of each replica of a service, or of one task. At most the last `tail` lines after
+    """Selects the output of each replica of a service, or of one task. At most the last `tail` lines after
     `since_ns` (since 1970) are read."""
 
     service: str | None = None

@@ -116,8 +116,8 @@ def _simulated(services: Sequence[Service]) -> ProblemView:
 
 
 def _places(spec: ServiceSpec, published_at: str, domains_at: tuple[str, int], *, is_local: bool) -> list[str]:
-    """List the addresses at which the domains and ports of a service answer: with `is_local`, those that only this
-    machine can reach, and otherwise the rest."""
+    """List the addresses at which the domains and ports of a service answer: with `is_local`, the addresses that only
+    this machine can reach, and otherwise the rest."""
     web_host, https_port = domains_at
     is_here = https_port and is_loopback(web_host) == is_local
     found = [url_of(f"{domain.name}{domain.path}", https_port) for domain in spec.domains] if is_here else []

@@ -83,8 +83,8 @@ def run_campaign(
     stop_at: int | None = 1,
     progress: Progress = lambda _: None,
 ) -> Campaign:
-    """Run a scenario with these seeds. Ends early once `stop_at` of them have failed (None: never). The failures found
-    are those with the lowest seeds, regardless of the number of workers.
+    """Run a scenario with these seeds. Ends early once `stop_at` of them have failed (None: never). It finds the
+    failures with the lowest seeds, regardless of the number of workers.
 
     `clock` overrides the scenario's clock. `executor` has a method `submit` as in `concurrent.futures`. Raises the
     exceptions of the workers.

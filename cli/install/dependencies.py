@@ -159,8 +159,8 @@ def has_podman() -> bool:
 
 
 def _select_offered(packages: list[str]) -> list[str]:
-    """Return the packages that can be installed, and report those that dnf does not offer. If asked for one of those,
-    dnf would install nothing at all."""
+    """Return the packages that can be installed, and report the packages that dnf does not offer. If asked for one of
+    them, dnf would install nothing at all."""
     if _path("apt-get"):
         return packages
     lacking = [package for package in packages if package in _IN_EPEL and not offered_version(package)]

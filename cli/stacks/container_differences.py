@@ -100,8 +100,8 @@ class Comparison(NamedTuple):
         return f"the volume {name_in_stack(mount, mount.source, self.stack)}" if mount.source else "a new volume"
 
     def _compare_variables(self) -> Iterator[Difference]:
-        """Find the variables that would change. Those that only come from the image are expected to change with it, and
-        are no loss."""
+        """Find the variables that would change. Variables that only come from the image are expected to change with it,
+        and are no loss."""
         now, inherited = _variables_of(self.container), _variables_of(self.image or self.next_image)
         given = dict.fromkeys(self.spec.engine_options.unset_env, "") | self.spec.env
         for name in now | given:

@@ -294,7 +294,7 @@ class Takeover:
         return os.path.isdir(container.folder) and not os.path.samefile(container.folder, project_folder(self._sources))
 
     def _list_unreplaced(self, stack: StackDetail) -> list[str]:
-        """List the services of the stack, except for those whose containers `docker compose up` may have replaced."""
+        """List the services of the stack, unless `docker compose up` may have replaced their containers."""
         present = {row["Labels"]["raftyard.service"] for row in list_stack_containers(self.engine, self._name)}
         return [
             service["name"]

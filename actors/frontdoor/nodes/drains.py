@@ -57,8 +57,8 @@ class Drains(Part):
         return kept(DescribeDns()).then(self._dns.describe).then(self._add_simulated_hosts)
 
     def _add_simulated_hosts(self, dns: DnsList) -> DnsList:
-        """Add the simulated hosts to the list. They have no DNS, but their drains take as long as those of hosts behind
-        a load balancer."""
+        """Add the simulated hosts to the list. They have no DNS, but they drain as slowly as hosts behind a load
+        balancer."""
         view = self._door.view
         if dns["hosts"] or view is None or not view.sites:
             return dns

@@ -133,7 +133,7 @@ class ReplicaDetails(Part):
         return self._describe(MEASURE_S, with_health=True).then(read)
 
     def _select_leftovers(self, health: EngineHealth) -> list[Leftover]:
-        """Return an engine's leftovers, without those of clusters that still exist but do not run on its host, for
+        """Return an engine's leftovers. Clusters are left out if they still exist but do not run on its host, for
         example because their files are damaged. Only the leader of cluster 0 knows which clusters exist."""
         view = self._door.view
         if view is None or "leftovers" not in health:

@@ -89,8 +89,8 @@ class ImagePreparation:
         return missing
 
     def _missing_for_steps(self, state: ClusterState, name: str) -> dict[str, Template]:
-        """For each node, find the next image that it lacks: that of a service that is about to stop, or that of one of
-        its `pre_start` steps."""
+        """For each node, find the next image that it lacks for a service that is about to stop, or for its `pre_start`
+        steps."""
         services, table = state.service_table(), state.node_table()
         names = [name, *[step.name for step in steps_of(services.known(name), services)]]
         nodes = [table.records[number] for number in state.desired_tasks(name).on(table.ready).node_numbers()]

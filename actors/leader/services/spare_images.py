@@ -38,7 +38,7 @@ class _Image(msgspec.Struct):
     """An image, and the numbers of the nodes that need it.
 
     `template` belongs to the first service that uses the image. `assigned` are the nodes that were assigned a replica
-    with the image, and `started` those that have started one. `serving` are the nodes with any replica of these
+    with the image, and `started` the nodes that have started one. `serving` are the nodes with any replica of these
     services, where an update will need the image.
     """
 

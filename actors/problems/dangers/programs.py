@@ -68,8 +68,8 @@ def _find_newer_writer(sides: Sides, name: str, spec: ServiceSpec) -> Version | 
 
 
 def _list_writers(sides: Sides, name: str, spec: ServiceSpec) -> list[tuple[str, Version]]:
-    """List the started versions of a service, oldest first, including those of services that may be the same one under
-    another name."""
+    """List the started versions of a service, oldest first, including the versions of services that may be the same one
+    under another name."""
     writers = [(name, version) for version in sides.past.list_started(name)]
     for other in sides.past.list_names():
         if other in sides.after:

@@ -247,7 +247,7 @@ class _Spreading:
         self._may = fleet.movable.copy()
         self._units = fleet.requirement()
         self._taken: Ints | None = fleet.taken.copy() if fleet.state.unsettled() else None
-        """The usage of each node, counting the moves that arrive but not those that leave. Only set if services are
+        """The usage of each node, counting arriving moves but not leaving ones. Only set if services are
         unsettled, whose waiting replicas may take the room that a move releases before the next move starts."""
         self._services = [number for number in self._able() if fleet.services()[number].spec.placement.preferences]
 

@@ -74,7 +74,7 @@ def _between(service: ServiceSpread, above: Ints, groups: Ints, weight_of: Ints 
 
 
 MOST_GROUPS = 8
-"""How many groups are examined at most, both among the groups with too many replicas and among those with too few."""
+"""The most groups to examine on each side: with too many replicas, and with too few."""
 
 
 def _pairs(over: Floats) -> Iterator[tuple[int, int]]:

@@ -15,7 +15,7 @@ from .reading import ReleaseOutcome, Timeline
 ListedOutcome = ReleaseOutcome | Literal["untested"]
 _WORST_FIRST: tuple[ListedOutcome, ...] = ("failed", "crashing", "overtaken", "in-progress", "worked", "untested")
 """The outcomes, worst first. A release is only untested if none of the services that it has changed has run. Otherwise,
-`list_untested` names those that have not."""
+`list_untested` names the services that have not."""
 
 
 def state_release_outcome(timeline: Timeline, release: Release, now_ms: int) -> ListedOutcome:

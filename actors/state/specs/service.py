@@ -180,7 +180,7 @@ class Placement(_Spec, frozen=True, kw_only=True):
 
     @property
     def ties(self) -> list[tuple[str, ...]]:
-        """The nodes of the host that the service is tied to, and those of the host on which it was taken over. Each
+        """The nodes of the host that the service is tied to, and the nodes of the host on which it was taken over. Each
         group is omitted if it is empty."""
         return [nodes for nodes in (self.tied_to, self.taken_over.nodes if self.taken_over else ()) if nodes]
 

@@ -77,7 +77,7 @@ def _forget_removed_hosts(tables: ClusterTables, change: Change, database: Datab
 
 
 def places_of(volumes: VolumeTable, database: Database, member: int) -> Mask:
-    """Return the nodes on which a member can start: those of its host or, if it has none yet, of any host without a
+    """Return the nodes on which a member can start: the nodes of its host or, if it has none yet, of any host without a
     member. The founder is placed before the other members."""
     nodes = volumes.nodes
     volume, engine, founder = database.volume, database.engines[member], database.group.founder

@@ -179,8 +179,8 @@ class Tasks:
         return self[are_among(self.slots, np.asarray(slots))] if self.rows.size else self
 
     def in_slots_of(self, others: Tasks, same: Mapping[int, int]) -> Tasks:
-        """Select the tasks that share their service and slot with one of the `others`. `same` maps a service's number
-        to that of the service it counts as."""
+        """Select the tasks that share their service and slot with one of the `others`. `same` maps the number of a
+        service to the number that it counts as."""
         return self[are_among(self.places(same), others.places(same))] if others else NO_TASKS
 
     def missing_in(self, updates: Ints) -> Tasks:
@@ -338,8 +338,8 @@ class Tasks:
         return self._column(self._table.desired)
 
     def places(self, same: Mapping[int, int]) -> Ints:
-        """Return a number for each task that identifies its service and slot. `same` maps a service's number to that of
-        the service it counts as."""
+        """Return a number for each task that identifies its service and slot. `same` maps the number of a service to
+        the number that it counts as."""
         services = self.services
         for number, other in same.items():
             services[services == number] = other

@@ -162,8 +162,8 @@ def image_is_known(tables: ClusterTables, service: Service, *, has_volumes: bool
 
 
 def forget_slots(tables: ClusterTables, service: Service, tasks: Tasks | None = None) -> None:
-    """Forget the anonymous volumes of slots that no longer exist: those of `tasks`, or by default all. If the removal
-    may still be undone, the volumes are kept as spares (`state/services/removals.py`)."""
+    """Forget the anonymous volumes of slots that no longer exist: the slots of `tasks`, or by default all slots. If the
+    removal may still be undone, the volumes are kept as spares (`state/services/removals.py`)."""
     if not tables.volumes.places:
         return
     removed = tables.removed.get(service.name)

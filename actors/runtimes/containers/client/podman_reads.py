@@ -12,7 +12,7 @@ _REPEATS = 2
 
 
 def repeat_failed_read(response: Any, **options: Any) -> Any:
-    """Repeat a GET that has failed with status 500. This is a response hook for requests; `options` are those of the
+    """Repeat a GET that has failed with status 500. This is a response hook for requests; `options` come from the
     original request."""
     for _ in range(_REPEATS):
         if response.request.method != "GET" or response.status_code != 500:

@@ -28,7 +28,7 @@ def create_in_podman(
     internal: bool,
     enable_ipv6: bool,
 ) -> None:
-    """Create a network through Podman's own API. The settings are those of the SDK's `create_network`, and `client` is
+    """Create a network through Podman's own API. The settings are as for the SDK's `create_network`, and `client` is
     the SDK's client."""
     pools = ipam["Config"]
     body = {

@@ -1,7 +1,7 @@
 """Connects each network of an engine with the networks of the same name on other hosts.
 
 Each engine has a connector: a container with the program in `connector/`. The connector is attached to each network
-like a replica. It links these networks to those of the other hosts, resolves names, and forwards the addresses of
+like a replica. It links these networks to the other hosts' networks, resolves names, and forwards the addresses of
 services to their replicas. It keeps running when this program stops.
 """
 
