@@ -252,8 +252,9 @@ def test_run_takes_the_options_of_compose(client: Client, capfd) -> None:
     assert output_of("run --entrypoint hostname web").startswith("shop_web")
     assert "A=option\nB=two words\n" in output_of("run --env-from-file more.env -e A=option -u me -w /tmp web env")
     assert "the command is missing" in run("run --entrypoint '' web", 2)
-    assert run("run db") == ""
+    assert "a second database server would destroy the files in shop_data" in run("run db", 1)
     run("stop db")
+    assert run("run db") == ""
     assert run("run --no-deps web true") == ""
     assert follow_advice(run("run web true")) == "shop_db starts\n"
 
