@@ -23,6 +23,8 @@ RECENT = (2, 33)
 """Older versions reject keys that current projects use, such as `pre_stop` and `label_file`."""
 COMPLETE = (5, 3)
 """The first version that knows all keys that we support, including `pre_start`."""
+DOCKER_WITHOUT_BUILDKIT = (23,)
+"""From this version of Docker on, `docker build` only has BuildKit through Buildx."""
 PINNED = "5.6.1"
 """The version that the installer adds, unless the machine's own is complete."""
 CHECKSUMS = {

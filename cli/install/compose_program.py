@@ -13,6 +13,7 @@ from raftyard.actors.projects.compose_versions import SYSTEM_COMMANDS
 from raftyard.actors.projects.docker_compose import (
     CHECKSUMS,
     COMPLETE,
+    DOCKER_WITHOUT_BUILDKIT,
     INSTALLED,
     MANUAL,
     PINNED,
@@ -35,8 +36,6 @@ BUILDX_MANUAL = "https://github.com/docker/buildx#installing"
 RELEASE = f"https://github.com/docker/compose/releases/download/v{PINNED}"
 MAX_DOWNLOAD_BYTES = 256 << 20
 _SILENCE_S = 20.0
-_DOCKER_WITHOUT_BUILDKIT = (23,)
-"""The first version of Docker in which `docker build` needs Buildx to use BuildKit."""
 
 
 def provide_compose(program: Path, *, may_install_packages: bool) -> None:
@@ -118,7 +117,7 @@ def _install_system_compose() -> None:
 def _provide_buildx(*, may_install_packages: bool) -> None:
     """Install Buildx if Docker needs it, or report that it is missing. Unlike Compose 2, the version that we install
     has no BuildKit of its own, and Ubuntu's Docker comes without Buildx."""
-    if _ask_as_any_user("dockerd", "--version") < _DOCKER_WITHOUT_BUILDKIT:
+    if _ask_as_any_user("dockerd", "--version") < DOCKER_WITHOUT_BUILDKIT:
         return
     if _ask_as_any_user("docker", "buildx", "version"):
         return

@@ -16,9 +16,10 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from raftyard.actors.errors import InvalidRequest
-from raftyard.actors.projects.docker_compose import DockerCompose, ask_version
+from raftyard.actors.projects.docker_compose import DOCKER_WITHOUT_BUILDKIT, DockerCompose, ask_version
 
-_COMPOSE_WITHOUT_BUILDKIT, _DOCKER_WITHOUT_BUILDKIT, _OLDEST_BUILDX = (5,), (23,), (0, 17)
+_COMPOSE_WITHOUT_BUILDKIT = (5,)
+_OLDEST_BUILDX = (0, 17)
 _BUILDX = ("docker", "buildx", "version")
 _OPTIONS = {
     "args": "--build-arg",
@@ -46,7 +47,7 @@ def needs_docker_build(compose: DockerCompose, environment: Mapping[str, str]) -
         return False
     if buildx := ask_version(_BUILDX, environment):
         return buildx < _OLDEST_BUILDX
-    return () < ask_version(("docker", "--version"), environment) < _DOCKER_WITHOUT_BUILDKIT
+    return () < ask_version(("docker", "--version"), environment) < DOCKER_WITHOUT_BUILDKIT
 
 
 def uses_classic_builder(compose: DockerCompose, environment: Mapping[str, str]) -> bool:
