@@ -64,13 +64,15 @@ def next_step(
     if jobs_under_way(state.service_table().all[record.number], state.service_table()):
         # The image of a finished job is being looked up. Until then, a new replica would get the old version.
         return UpdateStep()
+    at_once = update.parallelism or replicas
+    if returning := state.count_returning(record.name):
+        return UpdateStep(leaves=_select_overtaken(state, record, alive), extra=at_once, starts=returning)
     old = _in_order(state, record, outdated(state, record, alive), visits)
     if not old:
         return UpdateStep()
     new = alive.of_version(record.template)
     done = len(rested(new, update, now_ms)) if state.canary_ms(record, now_ms) is None else 0
     under_way = len(new) - done
-    at_once = update.parallelism or replicas
     desired = replicas - record.done
     if state.starts_first(record.name):
         starts = max(0, min(at_once - under_way, desired - len(new)))
@@ -90,6 +92,14 @@ def next_step(
     if spared := spared_by_rollback(state, record, old):
         old = _in_order(state, record, old - spared, visits)
     return UpdateStep(in_turn=old, at_most=at_once - under_way - crashed, missing=missing - crashed)
+
+
+def _select_overtaken(state: ClusterState, record: ServiceRecord, alive: Tasks) -> Tasks:
+    """Select the replicas of overtaken updates that have not begun to serve."""
+    previous = state.service_table().known(record.name).previous
+    assert previous is not None, "replicas only return if there is a previous version"
+    overtaken = outdated(state, record, alive).not_of_version(previous[0])
+    return overtaken - overtaken.running()
 
 
 def _count_held_canaries(record: ServiceRecord, alive: Tasks) -> int:

@@ -216,8 +216,8 @@ class Rules(IntEnum):
     """The leader decides how the replicas of a service are replaced, and entries carry the result
     (`services/replacements.py`)."""
     LOST_REPLICAS_RETURN = 19
-    """While an update is held or paused, lost replicas return with the version that ran, even if none is left
-    (`tables/version_that_ran.py`)."""
+    """While an update is held, is paused or waits for its first replica, lost replicas return with the version that
+    ran, even if none is left (`tables/version_that_ran.py`)."""
     REPLICAS_RESTART_ALONE = 19
     """A restart can replace a single replica (`services/single_restarts.py`), or the run of a cron service."""
     RUNS_AND_KILLS_ARE_COUNTED = 19

@@ -70,7 +70,7 @@ REVERTED_FIXES: dict[str, Mutant] = {
         "if data.outlives_replica and not any(place.is_shared for place in data.places):", found_in(192),
     ),
     "leaves the site down when it crashes after a failed migration": (
-        "is_decided_here", "return service.is_paused or is_update_held(tables, service)", "return False", found_in(640),
+        "is_decided_here", "if service.update is None or", "if True or", found_in(640),
     ),
     "removes what the old version needs before the release has worked": (
         "choose_leavers", "if not omitted:", "if True:", found_in(965),

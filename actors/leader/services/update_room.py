@@ -87,7 +87,7 @@ class UpdateRoom(Controller):
         is_known = room is not None and room.template == record.template
         if not is_known and len(replicas.of_version(record.template)) >= record.replicas:
             return False  # Nothing has to start, as when a canary is rolled back.
-        has_old = bool(replicas.not_of_version(record.template))
+        has_old = bool(replicas.not_of_version(record.template) or state.count_returning(record.name))
         return has_old and not state.unmet_for_update(record.name)
 
     def _follow_updates(self, records: list[ServiceRecord]) -> None:
@@ -138,7 +138,8 @@ class UpdateRoom(Controller):
         if missing and waited_ns < MAX_WAIT_NS:
             return
 
-        at_once = min(policy.parallelism or record.replicas, int(old.per_node(table.size).max()))
+        most_on_one_node = max(1, int(old.per_node(table.size).max()))
+        at_once = min(policy.parallelism or record.replicas, most_on_one_node)
         needed_mib = at_once * max([report.used_mib.get(record.name, 0) for report in reports.values()], default=0)
         engines = {node: table.engine_of(table.known(node).number) for node in nodes}
         room.claims_mib = {}

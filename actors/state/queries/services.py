@@ -28,7 +28,7 @@ from ..tables.known_stacks import recall_stack
 from ..tables.notices import notice_of
 from ..tables.services import Service, ServiceTable, version_of_stack
 from ..tables.tasks import NO_TASKS
-from ..tables.version_that_ran import as_placed
+from ..tables.version_that_ran import as_placed, count_returning
 from ..tasks import assignments
 from ..values.commands import Listener
 from ..values.needs import Needs, needs_of
@@ -304,6 +304,10 @@ class ServiceQueries:
             return None
         placed = as_placed(self._tables, found)
         return None if placed is found else placed.located
+
+    def count_returning(self, service: str) -> int:
+        """Count the lost replicas that return with their old version, because no new one runs yet."""
+        return count_returning(self._tables, self._tables.services.known(service))
 
     def count_stopped(self, service: str) -> int:
         """Count the replicas that wait because somebody has stopped or removed their containers."""

@@ -14,7 +14,7 @@ from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 from ..tables.tasks import Tasks
-from ..tables.version_that_ran import is_decided_here
+from ..tables.version_that_ran import restarts_during_hold
 from ..values.changes import Change
 from ..values.like_compose import KeptSlot, LikeCompose
 from ..values.number_runs import Mask
@@ -81,7 +81,7 @@ def list_kept_slots(tables: ClusterTables, node: int) -> tuple[KeptSlot, ...]:
 
 def _version_of_restarts(tables: ClusterTables, service: Service) -> int:
     """Return the version whose containers are started again. While an update is held, that is the one that ran."""
-    older = tables.version_to_start(service) if is_decided_here(tables, service) and not service.is_paused else None
+    older = tables.version_to_start(service) if restarts_during_hold(tables, service) else None
     return older or service.template
 
 

@@ -1,4 +1,4 @@
-"""While an update is held or paused, a lost replica returns with the version that ran.
+"""While an update is held, is paused or waits for its first replica, a lost replica returns with the version that ran.
 
 The exception is a service with data that stops first. Once a newer version or its `pre_start` step has opened that
 data, an older program could damage it. `Service.last_started` records which version has opened it.
@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 BY_STEP = -1
 """A special value of `Service.last_started`: a `pre_start` step has opened the data, and no replica has started
 since."""
+MAX_RETURNS = 3
+"""How often each old replica returns beside a new one that is still starting. These restarts are not delayed."""
 
 
 def is_update_held(tables: ClusterTables, service: Service) -> bool:
@@ -38,7 +40,37 @@ def is_decided_here(tables: ClusterTables, service: Service) -> bool:
     """Check whether `choose_version` applies. A job is not repeated with an older version."""
     if service.update is None or tables.rules < Rules.LOST_REPLICAS_RETURN or service.spec.is_job:
         return False
-    return service.is_paused or is_update_held(tables, service)
+    return service.is_paused or is_update_held(tables, service) or count_returning(tables, service) > 0
+
+
+def restarts_during_hold(tables: ClusterTables, service: Service) -> bool:
+    """Check whether the slots of ended replicas wait for the version that ran, because the update is held."""
+    return is_decided_here(tables, service) and not service.is_paused and is_update_held(tables, service)
+
+
+def count_returning(tables: ClusterTables, service: Service) -> int:
+    """Count the old replicas that are missing while the new ones of a start-first update are not running yet. The new
+    version may take minutes to start or to fail, and somebody has to serve in the meantime."""
+    update = service.update
+    if update is None or update.state != "updating" or tables.rules < Rules.LOST_REPLICAS_RETURN:
+        return 0
+    if service.previous is None or not update.previous_ran or service.replacement.order != "start-first":
+        return 0
+    if update.restored_version is not None or service.stopped_slots:
+        return 0  # The user has rejected or stopped the old version.
+    alive = tables.replicas_of(service).on(tables.nodes.ready)
+    new = alive.of_version(service.template)
+    if not new or new.running():
+        return 0
+    previous, spec = service.previous
+    wanted = min(spec.replicas, service.replicas)
+    missing = wanted - len(alive.running() | alive.of_version(previous))
+    if missing <= 0 or has_ended_for_good(service, previous):
+        return 0
+    ends = exit_history.rows_of(service.history)
+    recent_ends = ends[ends[:, exit_history.AT] >= update.started_ms]
+    old_ends = (recent_ends[:, exit_history.VERSION] == previous).sum()
+    return missing if old_ends <= MAX_RETURNS * missing else 0
 
 
 def choose_version(tables: ClusterTables, service: Service) -> int | None:

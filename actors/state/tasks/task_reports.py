@@ -122,7 +122,7 @@ def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints)
         if stopped.any():
             service.set_restarts(restarts.interrupted(service.restarts, slots[stopped], now_ms))
             current &= ~stopped
-    if version_that_ran.is_decided_here(tables, service) and not service.is_paused:
+    if version_that_ran.restarts_during_hold(tables, service):
         _delay_restarts(tables, service, ended, ran_ms)
         return
     if not current.any():
