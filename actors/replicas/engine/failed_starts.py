@@ -2,7 +2,8 @@
 
 The failure is reported as usual, and the leader forgets the task, so the replica gets no clients. This part only delays
 its stop: until it is ready, for at most `MAX_FINISH_S`, and only while an older version serves beside it. The next
-attempt ends it, so that a fix never waits, and two migrations never overlap. See `docs/decisions/interruptions.md`.
+deployment ends it, so that a fix never waits. An automatic restart waits for it instead, so that two attempts never
+overlap on one host. See `docs/decisions/interruptions.md`.
 """
 
 from __future__ import annotations
@@ -101,7 +102,8 @@ class FailedStarts:
             return False
         if start.check is not None and self._checks.is_healthy(start.replica.id):
             return False
-        return not any(_succeeds(wanted, start) for wanted in self._table.wanted.values())
+        successors = [wanted for wanted in self._table.wanted.values() if _succeeds(wanted, start)]
+        return all(_is_automatic_restart(wanted, start) for wanted in successors)
 
     def _has_older_version(self, replica: ObservedReplica) -> bool:
         return any(
@@ -128,3 +130,9 @@ def _succeeds(wanted: DesiredReplica, start: _FailedStart) -> bool:
     if (wanted.key.cluster, wanted.service) != (failed.key.cluster, failed.service):
         return False
     return wanted.key.task > start.newest_task and (wanted.version >= failed.version or wanted.slot == failed.slot)
+
+
+def _is_automatic_restart(successor: DesiredReplica, start: _FailedStart) -> bool:
+    """Check whether a replica repeats the failed version while its update is paused. `may_finish_start` returns when a
+    user resumes the update."""
+    return successor.version == start.replica.version and not successor.may_finish_start

@@ -15,8 +15,10 @@ def with_consequences(template: Template, service: Service) -> Template:
         return template
     replacement = service.replacement
     ends_update = replacement.on_failure != "continue" and not service.spec.update.max_failure_ratio
+    # If a service stops first, its rollback needs the place of the failed replica.
+    keeps_its_place = replacement.order == "start-first" or replacement.on_failure == "pause"
     return replace(
         template,
-        may_finish_start=ends_update and replacement.order == "start-first",
+        may_finish_start=ends_update and keeps_its_place,
         is_last_attempt=ends_update and replacement.on_failure == "rollback",
     )

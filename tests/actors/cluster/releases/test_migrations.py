@@ -201,3 +201,19 @@ def test_it_ends_with_its_stack(shop: ReleasedShop) -> None:
     shop.sim.ask(RemoveStack(stack="shop"), "down")
     shop.wait(5)
     assert not shop.running("web")
+
+
+@pytest.mark.parametrize("is_deployed_again", [False, True])
+def test_a_replica_that_stops_first_finishes_its_start_while_another_serves(is_deployed_again: bool) -> None:
+    with released_shop(replicas=2) as shop:
+        shop.release(1)
+        services = shop.services(2)
+        services["web"] |= {"healthcheck": CHECK, "x-raftyard": {"simulate": {"start_s": 60}}}
+        services["web"]["deploy"]["update_config"]["order"] = "stop-first"
+        assert shop.follow(shop.deploy(services))["state"] == "failed"
+        shop.wait(15)
+        assert (shop.running("web"), shop.started.count(("web", 2))) == ({1, 2}, 1)
+        if is_deployed_again:
+            shop.deploy(services)
+        shop.wait(3 if is_deployed_again else 50)
+        assert shop.started.count(("web", 2)) > 1
