@@ -137,6 +137,7 @@ def _replicas(
             is_spare=template.is_spare,
             has_data=data.is_written_to_disk,
             is_first_start=template.is_first_start,
+            database_port=template.database_port,
         )
         for offset in range(run.count)
     ]

@@ -52,7 +52,9 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     runs_database: bool = False
     """For a temporary replica: whether a user has started a database server in it."""
     has_listened: bool = False
-    """For a database in its first start: whether it has finished that start."""
+    """For a database whose start is watched: whether it has finished that start, or is assumed to have."""
+    has_any_port: bool = False
+    """Whether that is known from an open port."""
     late_port: int = 0
     """The port on which the replica has to listen before it gets clients, if it is late enough to deserve a notice.
     Otherwise 0."""

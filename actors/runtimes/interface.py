@@ -20,7 +20,7 @@ from ..state.specs.backups import RedisServer, VolumeBackup
 from ..state.specs.containers import Healthcheck
 from ..state.specs.service import HostPort, ServiceSpec
 from ..state.values.like_compose import LikeCompose
-from ..state.values.records import Listening
+from ..state.values.records import DatabasePort, Listening
 from ..state.values.registry_logins import RegistryLogin
 from ..state.values.volume_backups import AnonymousPath, BackupJobKind, Snapshot, SshKey
 from ..state.values.volume_sharing import AllowedWriters
@@ -93,7 +93,8 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
     has_data: bool = False
     """Whether it can write to a directory or volume that outlives it, including the volumes that its image declares."""
     is_first_start: bool = False
-    """See `Template`."""
+    database_port: DatabasePort = ""
+    """For both, see `Template`."""
 
     @property
     def is_kept(self) -> bool:

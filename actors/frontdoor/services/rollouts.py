@@ -109,7 +109,9 @@ class Rollouts(Part):
             for facts in examined:
                 new, old = [samples.of_version[number, template] for number, template in facts["compared"]]
                 facts["has_answered"] = any(sample.good for sample in new)
-                facts["was_failing"] = old is not new and has_errors(old) and has_errors(new)
+                # The release itself may have broken the old version, as by renaming its database.
+                earlier = [sample for sample in old if sample.age_s >= facts.get("update_age_s", 0.0)]
+                facts["was_failing"] = old is not new and has_errors(earlier) and has_errors(new)
             return problems
 
         versions = [(number, template) for facts in examined for number, template in facts["compared"]]

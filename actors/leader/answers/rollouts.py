@@ -267,15 +267,14 @@ def _list_releases(source: Source, _: Question) -> list[Release]:
 
 
 def _list_handovers(source: Source) -> Iterator[Release]:
-    """List the new services that get the clients of a leaving one, until their release has worked or failed."""
+    """List the new services that get the clients of a leaving one, while they are on trial."""
     state, table = source.state, source.state.service_table()
     for leaver in table.departing():
         departure = leaver.departure
         assert departure is not None
-        heirs = [heir for heir in list_heirs(table, leaver) if _is_judged_as_heir(heir)]
-        if not heirs or leaver.has_made_way or state.judge_departure(leaver, source.now_ms) == "failed":
-            continue
-        for heir in heirs:
+        for heir in filter(_is_judged_as_heir, list_heirs(table, leaver)):
+            if not state.is_heir_on_trial(leaver, heir, source.now_ms):
+                continue
             yield {
                 "service": heir.name,
                 "number": heir.data_number,

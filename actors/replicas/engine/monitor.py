@@ -24,6 +24,12 @@ from .output_secrets import without_own_secrets
 from .slow_starts import SlowStarts
 from .start_guard import StartGuard
 
+MAX_DATABASE_START_S = 60.0
+"""After this time without a port, a database with data is reported, and any other fails."""
+_NO_DATABASE_PORT = (
+    f"it has not listened within {MAX_DATABASE_START_S:.0f} s, unlike its previous version. "
+    "If it needs more time, or its clients now use a Unix socket, give it a health check"
+)
 LATE_S = 1.0
 """How long a replica may take to listen before the log mentions it. Most programs are faster."""
 
@@ -206,7 +212,21 @@ class ReplicaMonitor:
                 reason += f" {KEEPS_RUNNING.capitalize()}."
             tracked.has_ended, tracked.end = True, Ended(task=replica.key.task, reason=reason)
             return TaskState.FAILED
-        return TaskState.STARTING if port else TaskState.RUNNING
+        return TaskState.STARTING if port else self._state_by_database_port(replica)
+
+    def _state_by_database_port(self, replica: ObservedReplica) -> TaskState:
+        """Keep a database's new version starting until it listens, if an earlier version has listened."""
+        wanted, tracked = self._table.wanted[replica.key], self._table.tracked[replica.key]
+        if wanted.database_port != "required" or tracked.has_listened or tracked.was_healthy:
+            return TaskState.RUNNING
+        age_ns = self._context.now_ns() - (tracked.started_ns or 0)
+        if age_ns < ns_from_s(MAX_DATABASE_START_S):
+            return TaskState.STARTING
+        if self._guard.protects(replica):
+            tracked.overdue = _NO_DATABASE_PORT
+            return TaskState.STARTING
+        tracked.has_ended, tracked.end = True, Ended(task=replica.key.task, reason=_NO_DATABASE_PORT)
+        return TaskState.FAILED
 
     def _may_be_stopping(self, replica: ObservedReplica) -> bool:
         """Check whether an unhealthy replica may just be shutting down after `docker stop`.

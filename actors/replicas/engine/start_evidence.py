@@ -1,6 +1,6 @@
 """Collects the evidence that replicas have started, which `state/services/starts/evidence.py` records.
 
-For a site, that is the port of its domain. For a database in its first start, any port will do that others can reach:
+For a site, that is the port of its domain. For a database, any port will do that others can reach:
 the images of databases import their dumps with a temporary server that has none, but can pass a health check.
 """
 
@@ -36,13 +36,13 @@ class _CheckDatabase(Message, frozen=True, kw_only=True, gc=False):
     id: str
 
 
-class _FirstStart(msgspec.Struct, kw_only=True):
+class _DatabaseStart(msgspec.Struct, kw_only=True):
     began_ns: int
     are_sockets_visible: bool = False
 
 
 class StartEvidence:
-    """The part of an Engine that watches sites and new databases until they listen."""
+    """The part of an Engine that watches sites and databases until they listen."""
 
     def __init__(
         self,
@@ -57,7 +57,7 @@ class StartEvidence:
         self._calls = calls
         self._refresh = refresh
         self._listening = listening
-        self._starting: dict[str, _FirstStart] = {}
+        self._starting: dict[str, _DatabaseStart] = {}
         """The databases that are being watched, by the engine's ID."""
 
     def receive(self, message: object) -> bool:
@@ -70,24 +70,24 @@ class StartEvidence:
         """Begin to watch the databases that have started."""
         for id, seen in self._table.running.items():
             if id not in self._starting and self._is_awaited(seen):
-                self._starting[id] = _FirstStart(began_ns=self._context.now_ns())
+                self._starting[id] = _DatabaseStart(began_ns=self._context.now_ns())
                 self._check(id)
 
     def list_listeners(self, replicas: Iterable[DesiredReplica]) -> Iterator[Listener]:
-        """List the sites and new databases that listen."""
+        """List the sites and databases that listen."""
         for wanted in replicas:
-            if not (wanted.domain_ports or wanted.is_first_start):
+            if not (wanted.domain_ports or _is_watched(wanted)):
                 continue
             tracked = self._table.tracked[wanted.key]
             if tracked.current is None or tracked.current.state != "running":
                 continue
             ports = self._listening.list_open_domain_ports(wanted, tracked.current)
             if ports or tracked.has_listened:
-                yield Listener(task=wanted.key.task, ports=ports)
+                yield Listener(task=wanted.key.task, ports=ports, has_any_port=tracked.has_any_port)
 
     def _is_awaited(self, seen: ObservedReplica) -> bool:
         wanted = self._table.wanted.get(seen.key)
-        return wanted is not None and wanted.is_first_start and not self._table.tracked[seen.key].has_listened
+        return wanted is not None and _is_watched(wanted) and not self._table.tracked[seen.key].has_listened
 
     def _check(self, id: str) -> None:
         seen, start = self._table.running.get(id), self._starting[id]
@@ -97,18 +97,29 @@ class StartEvidence:
 
         def done(result: CallResult[PortCheck]) -> None:
             age_s = (self._context.now_ns() - start.began_ns) / NS_PER_S
-            if not result.problem and self._is_awaited(seen) and _has_started(start, result.value, age_s):
-                self._table.tracked[seen.key].has_listened = True
-                self._refresh()
+            if not result.problem and self._is_awaited(seen):
+                self._note_check(seen, start, result.value, age_s)
             pause_s = min(max(_MIN_PAUSE_S, age_s * _PAUSE_SHARE), _MAX_PAUSE_S)
             self._context.after(pause_s, _CheckDatabase(id=id))
 
         self._calls.run(Runtime.check_ports, seen, (), 0, lane="ports", then=done)
 
+    def _note_check(self, seen: ObservedReplica, start: _DatabaseStart, check: PortCheck, age_s: float) -> None:
+        if _has_started(self._table.wanted[seen.key], start, check, age_s):
+            tracked = self._table.tracked[seen.key]
+            tracked.has_listened = True
+            tracked.has_any_port = bool(check.has_any_port)
+            self._refresh()
 
-def _has_started(start: _FirstStart, check: PortCheck, age_s: float) -> bool:
+
+def _is_watched(wanted: DesiredReplica) -> bool:
+    return wanted.is_first_start or bool(wanted.database_port)
+
+
+def _has_started(wanted: DesiredReplica, start: _DatabaseStart, check: PortCheck, age_s: float) -> bool:
     if check.has_any_port is None:
         # Sockets that were visible before have gone with their process.
         return age_s >= UNSEEN_START_S and not start.are_sockets_visible
     start.are_sockets_visible = True
-    return check.has_any_port or age_s >= MAX_FIRST_START_S
+    needs_no_port = wanted.database_port != "required" and age_s >= MAX_FIRST_START_S
+    return check.has_any_port or needs_no_port

@@ -97,6 +97,9 @@ class ReleaseQueries:
     def judge_departure(self, leaver: Service, now_ms: int) -> departure_choice.Judgement:
         return departure_choice.judge_departure(self._tables, leaver, now_ms)
 
+    def is_heir_on_trial(self, leaver: Service, heir: Service, now_ms: int) -> bool:
+        return departure_choice.is_heir_on_trial(self._tables, leaver, heir, now_ms)
+
     def may_return(self, leaver: Service) -> bool:
         return departure_choice.may_return(self._tables, leaver)
 

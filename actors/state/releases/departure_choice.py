@@ -257,9 +257,24 @@ def _choose_who_serves(tables: ClusterTables, service: Service, departure: Depar
     can_serve = bool(tables.replicas_of(service).running())
     if not all(tables.replicas_of(heir).running() for heir in heirs):
         return replace(departure, phase="serving") if can_serve else departure
+    if departure.phase == "handed-over":
+        return departure
     if not can_serve or all(_is_ready(tables, heir, departure, now_ms) for heir in heirs):
-        return replace(departure, phase="handed-over")
+        return replace(departure, phase="handed-over", handed_over_ms=now_ms)
     return departure
+
+
+def is_heir_on_trial(tables: ClusterTables, leaver: Service, heir: Service, now_ms: int) -> bool:
+    """Check whether failing requests would send an heir's clients back to the leaving service."""
+    departure = leaver.departure
+    assert departure is not None
+    if departure.phase in ("stopped", "returned"):
+        return False
+    if departure.phase == "serving" or judge_departure(tables, leaver, now_ms) != "failed":
+        return True
+    # Like an update, the heir is monitored even if another service has failed, because it may need that service.
+    monitored_until_ms = departure.handed_over_ms + monitored_ms(heir.spec.update)
+    return now_ms < max(monitored_until_ms, departure.held_until_ms)
 
 
 def _is_ready(tables: ClusterTables, heir: Service, departure: Departure, now_ms: int) -> bool:

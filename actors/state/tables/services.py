@@ -164,6 +164,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     last deployment."""
     has_inferred_restart: bool = False
     """Whether its restart policy is not from its Compose file."""
+    last_listened: int = 0
+    """For a database: the last template that was seen with an open port, or 0 if none was."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Set an attribute, and mark the views of the service as outdated."""

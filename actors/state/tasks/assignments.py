@@ -12,7 +12,7 @@ from ..services.image_lookups import lookups_of
 from ..services.kept_images import list_rejected
 from ..services.like_compose import describe_likeness, list_kept_slots, number_additional_slots
 from ..services.starts.failed_starts import with_consequences
-from ..services.starts.first_starts import is_new_database
+from ..services.starts.first_starts import is_new_database, need_for_port
 from ..services.updates import must_reopen_ports, need_to_listen
 from ..services.volume_sharing import VolumeSharing
 from ..specs.domains import address_of, domain_ports, list_port_aliases
@@ -176,6 +176,7 @@ def template_of_version(services: dict[int, Service], service: Service, version:
         has_docker_networks=has_docker_networks(service.spec),
         has_volumes=service.has_volumes,
         is_first_start=version == service.template and is_new_database(service),
+        database_port=need_for_port(service) if version == service.template else "",
     )
 
 

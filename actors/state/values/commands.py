@@ -90,6 +90,8 @@ NEWER: dict[str, int] = {
     "HoldUpdate": int(Rules.DOUBTS_HOLD_UPDATES),
     **dict.fromkeys(("RecordReplacements", "Replacement"), int(Rules.REPLACEMENTS_ARE_RECORDED)),
     **dict.fromkeys(("JudgeHandover", "Departure.held_until_ms"), int(Rules.REMOVALS_AWAIT_THE_RELEASE)),
+    "Departure.handed_over_ms": int(Rules.REMOVALS_AWAIT_THE_RELEASE),
+    "Listener.has_any_port": int(Rules.SUCCESS_NEEDS_EVIDENCE),
     "ExecuteCall.until": 7,
     "ClaimAddresses": 8,
     "ReleaseAddresses": 8,
@@ -651,6 +653,8 @@ class Listener(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     task: int
     ports: tuple[int, ...] = ()
+    has_any_port: bool = False
+    """Whether it is a database that was seen with an open port, and is not just assumed to have started."""
 
 
 class Notice(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -53,6 +53,8 @@ class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     had failed."""
     held_until_ms: int = 0
     """The service is not removed before this time, because its successor may be failing its visitors."""
+    handed_over_ms: int = 0
+    """When its successors last got its clients."""
 
     @property
     def keeps_addresses(self) -> bool:

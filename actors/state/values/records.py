@@ -303,6 +303,9 @@ class AssignedTasks(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 Listening = Literal["", "awaited", "required"]
 """Whether a replica without a health check only counts as running once it listens. If the replica never listens, it
 fails with `required`, and is used anyway with `awaited`."""
+DatabasePort = Literal["", "watched", "required"]
+"""Whether hosts report when a database has opened any port. With `required`, a replica without a health check only
+counts as running then."""
 
 
 class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -356,6 +359,7 @@ class Template(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Whether a replica that fails before it is ready causes the update to be rolled back."""
     is_first_start: bool = False
     """Whether it is a database that has never listened (`state/services/starts/evidence.py`)."""
+    database_port: DatabasePort = ""
 
 
 class ImageLookup(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -7,7 +7,7 @@ import pytest
 from raftyard.actors.state.specs.backups import VolumeBackup
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.values import commands as c
-from raftyard.actors.state.values.departures import Leaver, Obstacle
+from raftyard.actors.state.values.departures import Departure, Leaver, Obstacle
 
 BACKUP = VolumeBackup(volume="data", to="/backups", before_release=False, project_path="./data", never_pause=True)
 LEAVER = Leaver(name="shop_redis", obstacles=(Obstacle(successor="shop_valkey", resource="port", name="6379"),))
@@ -40,6 +40,18 @@ ENTRIES = [
     (
         "nadvYnNlcnZlpm5vZGVfMMCQkMDAwADAwJCRkgSSUM0Buw==",
         c.Observe(node="node_0", listeners=(c.Listener(task=4, ports=(80, 443)),)),
+    ),
+    (
+        "nadvYnNlcnZlpm5vZGVfMMCQkMDAwADAwJCRkwSQww==",
+        c.Observe(node="node_0", listeners=(c.Listener(task=4, has_any_port=True),)),
+    ),
+    (
+        "lLFhZHZhbmNlLWRlcGFydHVyZahzaG9wX3dlYgmaAgcJAKtoYW5kZWQtb3ZlcpCggADNH0A=",
+        c.AdvanceDeparture(
+            name="shop_web",
+            chosen_at=9,
+            departure=Departure(release=2, first_index=7, last_index=9, phase="handed-over", handed_over_ms=8_000),
+        ),
     ),
     (
         "lq9yZXN0YXJ0LXNlcnZpY2Woc2hvcF93ZWLAAMIC",

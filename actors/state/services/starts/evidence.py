@@ -3,8 +3,10 @@
 - A service with domains has to listen on their ports, in each version.
 - A database has to listen once. Until then, it may be importing a dump, which it would never resume. If it exits, its
   deployment fails, and only a restart policy that the user has written starts it again.
+- Once a database has had an open port, its later versions only count as running when they have one, too. A health check
+  replaces this rule, for databases that switch to a Unix socket.
 
-Hosts report both (`replicas/engine/start_evidence.py`). The verdict on a change and the outcome of a release read the
+Hosts report this (`replicas/engine/start_evidence.py`). The verdict on a change and the outcome of a release read the
 same record.
 """
 
@@ -44,6 +46,8 @@ def is_news(tables: ClusterTables, listener: Listener) -> bool:
     service = _find_service(tables, listener.task)
     if service is None:
         return False
+    if listener.has_any_port and service.last_listened != service.template:
+        return True
     known = _list_opened(service)
     return service.is_first_start or any(port not in known for port in listener.ports)
 
@@ -54,6 +58,8 @@ def record_listener(tables: ClusterTables, listener: Listener) -> bool:
     if service is None or not is_news(tables, listener):
         return False
     service.is_first_start = False
+    if listener.has_any_port:
+        service.last_listened = service.template
     service.opened_ports = service.template, tuple(sorted({*_list_opened(service), *listener.ports}))
     return True
 

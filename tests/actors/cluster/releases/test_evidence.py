@@ -14,6 +14,7 @@ pytestmark = pytest.mark.slow
 CRASHES = {"run_s": 2, "exit_code": 1}
 SERVED_DATABASE = {"image": "postgres:15", "expose": [5432]}
 """It has no `restart`, but gets one because it expects clients."""
+WITH_DATA = {"volumes": ["/var/lib/postgresql/data"]}
 SILENT = PortCheck(has_any_port=False)
 
 
@@ -196,3 +197,34 @@ def test_a_rollback_is_listed_as_failed_if_it_cannot_repair_a_broken_service(sho
     for release in (2, 3):
         shop.follow(shop.deploy({"web": site(release), "store": broken}))
     assert (shop.roll_back()["state"], outcomes(shop)[-1]) == result
+
+
+def update_to_silent_database(shop, before, after):
+    assert shop.follow(shop.deploy({"db": SERVED_DATABASE | before}))["state"] == "succeeded"
+    shop.engine.ports["shop_db"] = SILENT
+    return shop.deploy({"db": SERVED_DATABASE | before | after | {"image": "postgres:16"}})
+
+
+def test_the_update_of_a_database_waits_until_it_listens_and_leaves_it_running(shop):
+    changed = update_to_silent_database(shop, WITH_DATA, {})
+    shop.wait(70)
+    assert (verdict(shop, changed)["state"], outcomes(shop)) == ("in-progress", ["worked", "in-progress"])
+    [overdue] = [problem for problem in shop.problems() if problem["severity"] == "error"]
+    assert "has not listened within 60 s" in overdue["reason"]
+    shop.engine.ports.clear()
+    assert (shop.follow(changed)["state"], starts(shop), shop.problems()) == ("succeeded", 2, [])
+
+
+def test_a_database_without_data_is_rolled_back_if_it_no_longer_listens(shop):
+    changed = update_to_silent_database(shop, {"tmpfs": ["/var/lib/postgresql/data"]}, {})
+    assert (shop.follow(changed)["state"], shop.running("db")) == ("failed", {15})
+
+
+def test_a_health_check_lets_a_database_give_up_its_port(shop):
+    changed = update_to_silent_database(shop, WITH_DATA, {"healthcheck": {"test": "true", "interval": "1s"}})
+    assert shop.follow(changed)["state"] == "succeeded"
+
+
+def test_a_database_whose_port_was_never_seen_needs_none_after_an_update(shop):
+    shop.engine.ports["shop_db"] = PortCheck(has_any_port=None)
+    assert shop.follow(update_to_silent_database(shop, WITH_DATA, {}))["state"] == "succeeded"

@@ -144,3 +144,29 @@ def test_a_stack_that_has_returned_after_its_removal_is_judged_too():
         assert shop.release(3, "errors")["state"] == "failed"
         shop.wait(10)
         assert shop.visit() == {2}
+
+
+@pytest.mark.slow
+def test_errors_that_begin_with_a_release_are_not_called_older():
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        shop.release(1)
+        changed = shop.deploy(shop.services(2, "errors"))
+        shop.flaws[1] = "errors"  # The migration breaks both versions.
+        verdict = shop.follow(changed)
+        assert verdict["message"].startswith("Most requests to shop_web fail.")
+        assert "already failing" not in verdict["message"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("flaw", "serving"), [("errors", {1}), ("", {2})])
+def test_a_renamed_site_is_judged_by_its_visitors_although_another_service_has_failed(flaw, serving):
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        shop.release(1)
+        services = shop.services(2, flaw)
+        services["app"] = services.pop("web") | {"x-raftyard": {"simulate": {"start_s": 5}}}
+        services["worker"]["x-raftyard"] = {"simulate": {"fails_to_start": True}}
+        assert shop.follow(shop.deploy(services))["state"] == "failed"
+        shop.wait(8)
+        assert shop.visit() == serving
