@@ -29,6 +29,7 @@ class OperatorChange:
     """How the operator has published the database's port in this deployment."""
     listed: dict[str, Any] | None = None
     """The release or backup that the operator has picked from a list."""
+    rolls_back_on_failure: bool = False
     max_monitor_s: float | None = None
     verdict: dict[str, Any] | None = None
     """The last one. It is only in progress if the operator has given up waiting."""

@@ -32,6 +32,8 @@ OPTIONS = {
     "backups": 0.5,
 }
 """The share of the histories that begin with each option."""
+ROLLBACK_ON_FAILURE_SHARE = 0.3
+"""The share of the operators whose `up` has `--rollback-on-failure`."""
 _FLAWS = {
     "site": ("crashes", "crashes", "exits before it listens", "hangs", "cannot start", "missing", "errors", "slow"),
     "worker": ("crashes", "cannot start", "missing"),
@@ -81,6 +83,8 @@ def draw_history(seed: int) -> OperatorHistory:
     steps = [author.draw_first_deployment()]
     while len(steps) <= STEPS:
         steps.append(author.draw_step(steps[-1]))
+    if chance.random() < ROLLBACK_ON_FAILURE_SHARE:
+        options += ("rollback on failure",)
     return OperatorHistory(seed, options, tuple(steps))
 
 

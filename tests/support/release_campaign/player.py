@@ -19,7 +19,7 @@ from .promises.promise import BrokenPromise, PromiseChecker
 from .promises.removals_and_restores import RemovalsEndAndRestoresWork
 from .promises.safe_volumes import VolumesAreSafe
 from .promises.true_success import SuccessIsTrue
-from .shop_file import HEALTHCHECK, JOBS, LOGIN, NAMES, STACK, OperatorFile
+from .shop_file import JOBS, LOGIN, NAMES, STACK, OperatorFile
 from .world import ShopWorld
 
 CHECKERS = (PreviousReleaseServes, EffectsArePlanned, VolumesAreSafe, SuccessIsTrue, RemovalsEndAndRestoresWork)
@@ -27,9 +27,10 @@ OUTCOMES = ("worked", "rolled back", "paused", "job failed", "timed out", "in pr
 """What has become of the last release when a fault happens."""
 TIMEOUT_S = 50
 """How long the operator waits for a verdict."""
-MAX_DEBT_S = 150
-"""A release that never listens only fails after two minutes, and some promises begin with its failure."""
+MAX_DEBT_S = 90
+"""How long checkers wait for what they still expect after that."""
 UP_MONITOR_S = 0.5
+REFUSALS = (Conflict, InvalidRequest, NotFound)
 _OUTCOME_BY_CAUSE = {"rolled-back": "rolled back", "update-failed": "paused", "job-failed": "job failed"}
 
 
@@ -71,7 +72,7 @@ class OperatorPlayer:
             self.file.edit(*edit)
         try:
             getattr(self, step.verb)(*step.arguments)
-        except (Conflict, InvalidRequest, NotFound) as refusal:
+        except REFUSALS as refusal:
             self.say(f"  refused: {refusal}")
         if step.next_after_s is None:
             self._settle()
@@ -103,6 +104,7 @@ class OperatorPlayer:
         change.subjects = tuple(images) if only in file.programs else ()
         change.db_port = file.db_port if file.service("db") in images else ""
         change.max_monitor_s = UP_MONITOR_S if interface == "up" else None
+        change.rolls_back_on_failure = interface == "up" and "rollback on failure" in file.options
         version = plan["version"] if interface == "dashboard" else None
         self._send(change, r.ChangeStack(stack=STACK, body=sent if is_text else document, version=version))
 
@@ -119,8 +121,6 @@ class OperatorPlayer:
         service, program = self._find_service(role), self.file.make_program(role, flaw)
         behaviour = dict.fromkeys(["start_s", "run_s", "exit_code", "fails_to_start"]) | program.behaviour
         patch = {"image": program.image, "simulate": behaviour}
-        if program.needs_healthcheck:
-            patch["healthcheck"] = {"test": HEALTHCHECK["test"], "interval_s": 3}
         self._patch("update", service, patch, {service: program.image})
 
     def _patch(self, verb: str, service: str, patch: dict[str, Any], images: dict[str, str]) -> None:
@@ -132,7 +132,6 @@ class OperatorPlayer:
         """Go back with the stack, with the service of a role, or by a number of listed releases."""
         change = OperatorChange("rollback", self.world.now_s)
         subject: dict[str, Any] = {"stack": STACK}
-        describe, request = r.DescribeStackRollback, r.RollBackStack
         if isinstance(target, int):
             releases = self.world.ask(r.DescribeReleases(stack=STACK))["results"]
             change.listed = releases[min(target, len(releases) - 1)]
@@ -140,6 +139,21 @@ class OperatorPlayer:
         elif target != "stack":
             change.subjects = (self._find_service(target),)
             subject = {"service": change.subjects[0]}
+        self._request_rollback(change, subject, attitude)
+
+    def _undo_deployment(self, failed: OperatorChange) -> None:
+        """Do what `up --rollback-on-failure` does in a script."""
+        subject = {"stack": STACK, "undo": failed.answer["log_index"]}
+        try:
+            self._request_rollback(OperatorChange("rollback", self.world.now_s), subject, "unattended")
+        except REFUSALS as refusal:
+            self.say(f"  not rolled back: {refusal}")
+        else:
+            self.sometimes.add("a deployment is rolled back on failure")
+
+    def _request_rollback(self, change: OperatorChange, subject: dict[str, Any], attitude: str) -> None:
+        describe, request = r.DescribeStackRollback, r.RollBackStack
+        if "service" in subject:
             describe, request = r.DescribeServiceRollback, r.RollBackService
         change.plan = self.world.ask(describe(**subject))
         change.images = {name: version["image"] for name, version in change.plan["returns_to"].items()}
@@ -302,6 +316,8 @@ class OperatorPlayer:
                 change.verdict = verdict
                 for checker in self.checkers:
                     checker.note_verdict(change)
+                if change.rolls_back_on_failure and verdict["state"] == "failed":
+                    self._undo_deployment(change)
 
     def _ask_for_verdict(self, change: OperatorChange) -> dict[str, Any]:
         if change.verb == "down":

@@ -16,6 +16,7 @@ SOMETIMES = (
     *[f"{outcome}, then {fault}" for outcome in OUTCOMES for fault in FAULTS],
     "a backup is restored",
     "a cluster is removed",
+    "a deployment is rolled back on failure",
 )
 """What a campaign has to reach in at least one seed, or it proves nothing about that."""
 

@@ -52,11 +52,6 @@ class ShopBuild(NamedTuple):
         return self.flaw in HARMLESS
 
     @property
-    def needs_healthcheck(self) -> bool:
-        """A database only has to listen in its first start. Later, only a health check shows that it hangs."""
-        return self.role == "db" and self.flaw == "hangs"
-
-    @property
     def behaviour(self) -> dict[str, Any]:
         if self.role not in JOBS:
             return FLAWS[self.flaw]
@@ -184,7 +179,7 @@ class OperatorFile:
     def _complete_db(self, db: dict[str, Any]) -> None:
         db["volumes"] = [f"data{self.volume}:/var/lib/postgresql/data"]
         db["ports"] = DB_PORTS[self.db_port]
-        if "db healthcheck" in self.options or self.programs["db"].needs_healthcheck:
+        if "db healthcheck" in self.options:
             db["healthcheck"] = HEALTHCHECK
         has_password = "db password" in self.options
         db["environment"] = {"POSTGRES_PASSWORD": "secret"} if has_password else {"POSTGRES_HOST_AUTH_METHOD": "trust"}

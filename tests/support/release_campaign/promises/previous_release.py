@@ -3,6 +3,8 @@ it stops first and is not rolled back."""
 
 from __future__ import annotations
 
+from typing import Any
+
 from ..changes import OperatorChange
 from ..shop_file import role_of
 from ..world import ShopWorld
@@ -23,8 +25,15 @@ class PreviousReleaseServes(PromiseChecker):
         self._leaving: dict[str, float] = {}
         """Since when each service has been missing from the file."""
         self._release: OperatorChange | None = None
+        self._ending: set[Any] = set()
+        """The containers that `down` has asked to end. They may still run when the next release begins."""
+        self._stores: dict[str, list[str]] = {}
+        """By site: the services that it needed before the release."""
+        self._exempted: set[str] = set()
 
     def note_change(self, change: OperatorChange) -> None:
+        if change.verb == "down":
+            self._ending = {container.key for container in self.world.containers}
         if change.verb in ("deploy", "update"):
             self._note_release(change)
         elif change.verb in ("rollback", "down"):
@@ -36,7 +45,10 @@ class PreviousReleaseServes(PromiseChecker):
     def _note_release(self, change: OperatorChange) -> None:
         world = self.world
         if self._release is None:
-            self._services = {container.service for container in world.list_working()}
+            serving = [container for container in world.list_working() if container.key not in self._ending]
+            self._services = {container.service for container in serving}
+            self._stores = {site.service: world.list_stores(site) for site in serving if site.role == "site"}
+            self._exempted = set()
             visited = world.list_visited()
             if not world.why_visitors_fail() and all(site.is_working for site in visited):
                 self._for_visitors = {name for site in visited for name in (site.service, *world.list_stores(site))}
@@ -54,6 +66,7 @@ class PreviousReleaseServes(PromiseChecker):
 
     def _exempt(self, service: str) -> None:
         self._services.discard(service)
+        self._exempted.add(service)
         if service in self._for_visitors:
             self._for_visitors = set()
 
@@ -67,11 +80,18 @@ class PreviousReleaseServes(PromiseChecker):
     def find_debt(self) -> str:
         self._exempt_replaced_stores()
         working = {container.service for container in self.world.list_working()}
-        if lost := sorted(self._services - working):
+        if lost := sorted(self._services - working - self._list_stranded_sites()):
             return f"{lost[0]} served before the failed release, and does not any more"
         if self._for_visitors and (reason := self.world.why_visitors_fail()):
             return f"visitors were served before the failed release, but now {reason}"
         return ""
+
+    def _list_stranded_sites(self) -> set[str]:
+        """List the sites that answer, and whose previous version would only have errors, because it lacks a store that
+        the plan has given up."""
+        ready = {container.service for container in self.world.containers if container.is_ready}
+        gone = self._exempted - ready
+        return {site for site, stores in self._stores.items() if site in ready and gone.intersection(stores)}
 
     def _exempt_replaced_stores(self) -> None:
         """The plan of a renamed store says that it stops first, and stays away from data that its successor opens."""
