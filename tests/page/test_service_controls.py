@@ -60,12 +60,13 @@ def test_a_cron_service_is_run_now_and_shows_its_last_result(visit_real, real, t
 def test_the_logs_of_a_stack_name_replicas_and_releases(visit_real, real):
     def deploy(text: str) -> None:
         services = {"web": {"command": saying(text)}, "db": {"command": saying("ready")}}
-        real.call("PUT", "/clusters/0/stacks/blog", {"services": services})
+        # The server remembers the releases of other tests, so this stack has its own name.
+        real.call("PUT", "/clusters/0/stacks/forum", {"services": services})
 
     deploy("old")
     real.call("PUT", f"{SERVICES}/other", {"command": saying("unrelated")})
     page = visit_real()
-    page.get_by_role("link", name="Logs of blog").click()
+    page.get_by_role("link", name="Logs of forum").click()
     logs = page.get_by_role("log", name="logs")
     expect(logs).to_contain_text("web.1 release 1old")
     deploy("new")
@@ -78,7 +79,7 @@ def test_the_logs_of_a_stack_name_replicas_and_releases(visit_real, real):
     page.get_by_label("logs of").select_option("All services")
     with page.expect_download() as saved:
         button(page, "Download").click()
-    assert saved.value.suggested_filename == "blog.log"
+    assert saved.value.suggested_filename == "forum.log"
     assert re.search("db.1 release 1 ready\n.*web.1 release 2 new\n", saved.value.path().read_text("utf-8"), re.DOTALL)
 
 
@@ -173,7 +174,7 @@ def test_a_read_only_token_changes_nothing_and_signs_out_of_all_tabs(visit, visi
     assert real.call("GET", f"{SERVICES}/report")[1]["cron"]["runs"] == 0
     assert real.call("GET", f"{SERVICES}/idle")[1]["is_stopped"]
     other = visit(url=f"{home}#0/logs/wiki", context=page.context)
-    expect(other.get_by_role("log")).to_contain_text("web.1 v1ready")
+    expect(other.get_by_role("log")).to_contain_text("web.1 release 1ready")
 
     button(other, "Sign out").click()
 
