@@ -330,12 +330,18 @@ _SETTINGS: dict[str, tuple[str, Callable[[str], _Value]]] = {
 
 
 def _check_node_ports(settings: Settings) -> None:
-    """Check that there are enough ports after the server's, because the nodes listen on them."""
-    last = settings.port + settings.nodes
+    """Check that there are enough ports for the nodes, from NODE_PORT on or after the server's port."""
+    if settings.node_port is None:
+        name, value = "PORT", settings.port
+        last = value + settings.nodes
+    else:
+        name, value = "NODE_PORT", settings.node_port
+        last = value + settings.nodes - 1
     if settings.nodes <= _MAX_NODES_WITH_PORTS and last > MAX_PORT:
+        highest = value - (last - MAX_PORT)
         raise SettingError(
-            f"PORT={settings.port}: the ports of {settings.nodes} nodes would reach {last}, beyond {MAX_PORT}; "
-            f"set PORT to {MAX_PORT - settings.nodes} or less",
+            f"{name}={value}: the ports of {settings.nodes} nodes would reach {last}, beyond {MAX_PORT}; "
+            f"set {name} to {highest} or less",
             pointer=" in {}",
         )
 

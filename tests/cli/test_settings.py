@@ -64,6 +64,7 @@ def test_a_token_keeps_its_dollar_sign(tmp_path: Path) -> None:
     ("name", "value", "expected"),
     [
         ("PORT", "70000", "a whole number from 1 to 65535"),
+        ("NODE_PORT", "65536", "a whole number from 1 to 65535"),
         ("PORT", "0", "a whole number from 1 to 65535"),
         ("PORT", "8_000", "a whole number from 1 to 65535"),
         ("PORT", "http", "a whole number from 1 to 65535"),
@@ -135,6 +136,12 @@ def test_the_node_ports_must_exist_too(tmp_path: Path) -> None:
     assert settings_of(tmp_path, "PORT=65530\n").port == 65530
     with pytest.raises(SettingError, match="set PORT to 65530 or less"):
         settings_of(tmp_path, "PORT=65531\n")
+
+
+def test_the_node_ports_are_counted_from_node_port_if_that_is_set(tmp_path: Path) -> None:
+    assert settings_of(tmp_path, "PORT=65535\nNODE_PORT=65531\n").node_port == 65531
+    with pytest.raises(SettingError, match="would reach 65536, beyond 65535; set NODE_PORT to 65531 or less"):
+        settings_of(tmp_path, "NODE_PORT=65532\n")
 
 
 def test_a_large_cluster_opens_no_ports_and_needs_none(tmp_path: Path) -> None:
