@@ -223,6 +223,8 @@ def _start(service: ServiceFacts) -> Found:
         return None
     if refusal := _refusal(service):
         return refused(service.name, refusal, service.exit_age_s)
+    if taken := _taken_port(service):
+        return taken
     what, answer = without_answer(decode_any(service.exit.reason.strip()))
     what, _, more = what.partition("\n")
     what, advice = split_details(what) if len(what) > LONG else (what, "")
@@ -246,8 +248,8 @@ LONG = 200
 
 
 def _taken_port(service: ServiceFacts) -> Found:
-    """Report a service that cannot start because another program uses its port. The engine counts this as an exit,
-    although the service's program has never run."""
+    """Report a service that cannot start because another program uses its port. The engine refuses the start, or
+    counts it as an exit, although the service's program has never run."""
     if service.exit is None:
         return None
     cause = decode(service.exit.reason.strip().partition("\n")[0], NotStarted)

@@ -28,5 +28,11 @@ def test_a_taken_port_is_no_crash(error, port, advice):
     assert advice in found["reason"]
 
 
+def test_a_taken_port_is_also_named_if_the_engine_refuses_the_start():
+    reason = encode(NotStarted("failed to bind host port for 0.0.0.0:25:10.64.3.1:25/tcp: address already in use"))
+    found = service("mail", 1, exit=Exit(task=7, slot=1, code=None, reason=reason), is_rejected=True)
+    assert found["sentence"] == "mail cannot start: another program uses port 25 on its host."
+
+
 def test_a_program_that_cannot_bind_inside_its_container_has_crashed():
     assert describe_failure("exit code 1\nlisten tcp 0.0.0.0:53: bind: address already in use")["kind"] == "crashing"
