@@ -418,6 +418,14 @@ class EngineRefused(Exception):
         self.is_gone = is_gone
 
 
+class LogDamaged(EngineRefused):
+    """The engine has stopped reading a log at a damaged place. `later_lines` are the readable lines after the gap."""
+
+    def __init__(self, later_lines: tuple[OutputLine, ...]) -> None:
+        super().__init__("its file is damaged")
+        self.later_lines = later_lines
+
+
 class EngineConflict(Exception):
     """The replica has changed since the list was read, or its name is still in use. The caller should read the list
     again, and decide again."""

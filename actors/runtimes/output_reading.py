@@ -10,13 +10,15 @@ import heapq
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import UTC, datetime
 from operator import itemgetter
 from typing import Any
 
 from ..causes.colours import without_colours
 from ..messages import ReadOutput
 from ..messages.replicas import ALL_LINES, MAX_SHORT_TAIL, OutputPage, empty_output_page
-from .interface import EndedRun, EngineAway, EngineRefused, ObservedReplica, OutputLine, OutputSources
+from ..units import NS_PER_S
+from .interface import EndedRun, EngineAway, EngineRefused, LogDamaged, ObservedReplica, OutputLine, OutputSources
 from .log_rotation import Rotation
 from .output_store import OutputStore
 
@@ -186,7 +188,7 @@ class _Reading:
         # Nobody expects a tail, or a log that is being followed, to be complete.
         rotation = self._find_rotation(replica.id) if tail is None and self._asked.with_ended else None
         size = 0
-        for block in self._read_blocks(replica.id, since_ns, tail):
+        for block in self._read_log(replica, since_ns, tail):
             if rotation is not None and block:
                 size += rotation.measure_lines(block)
                 if size >= rotation.min_bytes:
@@ -195,6 +197,14 @@ class _Reading:
             yield block
             if rotation is None and until_ns is not None and block and block[-1].time_ns > until_ns:
                 return
+
+    def _read_log(self, replica: ObservedReplica, since_ns: int, tail: int | None) -> Iterator[Block]:
+        """Read the lines that the engine can send, and report a gap between them."""
+        try:
+            yield from self._read_blocks(replica.id, since_ns, tail)
+        except LogDamaged as damage:
+            self._page["omitted"].append(_describe_damage(replica, damage.later_lines))
+            yield damage.later_lines
 
     def _report_rotation(self, replica: ObservedReplica, rotation: Rotation, since_ns: int) -> None:
         until_ns = self._asked.until_ns
@@ -206,7 +216,7 @@ class _Reading:
 
     def _find_first_ns(self, replica: ObservedReplica) -> int | None:
         """Return the time of the oldest line that the engine has of a replica."""
-        first_block = next(filter(None, self._read_blocks(replica.id, 0, None)), None)
+        first_block = next(filter(None, self._read_log(replica, 0, None)), None)
         return first_block[0].time_ns if first_block else None
 
     def _read_rotated(self, replica: ObservedReplica, earlier: Sequence[EndedRun]) -> Iterator[_Entry]:
@@ -273,6 +283,14 @@ class _Reading:
         surplus = max(len(lines) - self._tail, 0)
         self._page["has_earlier"] |= surplus > 0
         return lines[surplus:]
+
+
+def _describe_damage(replica: ObservedReplica, later_lines: Block) -> str:
+    missing = "its last lines"
+    if later_lines:
+        time = datetime.fromtimestamp(later_lines[0].time_ns // NS_PER_S, UTC)
+        missing = f"some lines before {time:%Y-%m-%dT%H:%M:%SZ}"
+    return f"the log file of {_name_of(replica)} is damaged, as after a power cut; {missing} are missing"
 
 
 def _ran_in(run: EndedRun, container: ObservedReplica) -> bool:

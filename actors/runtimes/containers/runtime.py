@@ -36,6 +36,7 @@ from ..interface import (
     EngineConflict,
     EngineRefused,
     FullDisk,
+    LogDamaged,
     MachineUsage,
     MemoryUse,
     Observation,
@@ -82,7 +83,8 @@ from .images.store import Images
 from .labels import LABEL
 from .later_tasks import LaterTask, LaterTasks
 from .listening import check_ports, find_listening
-from .logs.frames import read_logs, stream_logs
+from .logs.damage import read_past_damage
+from .logs.frames import stream_logs
 from .logs.podman import PodmanLogs
 from .logs.rotation import read_rotation
 from .networks.checks import find_neighbours
@@ -579,7 +581,14 @@ class DockerRuntime:
     def logs(self, id: str, since_ns: int, tail: int | None) -> tuple[OutputLine, ...]:
         if (later := self._later.known.get(id)) is not None:
             since_ns = max(since_ns, later.since_ns)
-        return tuple([line for block in self._read_blocks(id, since_ns, tail) for line in block])
+        lines: list[OutputLine] = []
+        try:
+            for block in self._read_blocks(id, since_ns, tail):
+                lines += block
+        except LogDamaged as damage:
+            lines += damage.later_lines
+        surplus = 0 if tail is None else max(len(lines) - tail, 0)
+        return tuple(lines[surplus:])
 
     def _read_blocks(self, id: str, since_ns: int, tail: int | None) -> Iterator[Block]:
         details = inspect_state(self._api, id)
@@ -587,10 +596,11 @@ class DockerRuntime:
         with refusing(self._api) as client:
             if self._podman_logs.can_read(id):
                 yield from self._podman_logs.read_blocks(id, since_ns, tail, None if has_ended else time.time_ns())
-            elif tail is None:
-                yield from stream_logs(client, id, since_ns, counts_seconds=self._api.is_podman, has_ended=has_ended)
+            elif self._api.is_podman:
+                yield from stream_logs(client, id, since_ns, tail, counts_seconds=True, has_ended=has_ended)
             else:
-                yield read_logs(client, id, since_ns, tail, counts_seconds=self._api.is_podman, has_ended=has_ended)
+                blocks = stream_logs(client, id, since_ns, tail, counts_seconds=False, has_ended=has_ended)
+                yield from read_past_damage(client, id, blocks, since_ns, tail)
 
     def _find_rotation(self, id: str) -> Rotation | None:
         if self._api.is_podman:

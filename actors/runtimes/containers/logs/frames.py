@@ -61,12 +61,15 @@ def read_logs(
 
 
 def stream_logs(
-    client: Any, id: str, since_ns: int, *, counts_seconds: bool, has_ended: bool
+    client: Any, id: str, since_ns: int, tail: int | None, *, counts_seconds: bool, has_ended: bool
 ) -> Iterator[list[OutputLine]]:
-    """Yield all lines after that time, a few at once. For the arguments, see `read_logs`."""
+    """Yield the last `tail` lines after that time, or all of them, a few at once. See `read_logs`."""
+    if tail is not None:
+        yield read_logs(client, id, since_ns, tail, counts_seconds=counts_seconds, has_ended=has_ended)
+        return
     now_ns = None if has_ended else time.time_ns()
     start_ns = since_ns // _SECOND * _SECOND - 1 if counts_seconds else since_ns
-    return join_blocks(_fetch_since(client, id, start_ns), since_ns, now_ns)
+    yield from join_blocks(_fetch_since(client, id, start_ns), since_ns, now_ns)
 
 
 class Piece(msgspec.Struct, gc=False):
@@ -111,6 +114,12 @@ def join_blocks(blocks: Iterable[Iterable[Piece]], since_ns: int, now_ns: int | 
 def join_pieces(pieces: Iterable[Piece], since_ns: int, now_ns: int | None) -> list[OutputLine]:
     """Return the lines of a single block, as in `join_blocks`."""
     return list(chain.from_iterable(join_blocks([pieces], since_ns, now_ns)))
+
+
+def fetch_last_pieces(client: Any, id: str, count: int) -> list[Piece]:
+    """Return what the engine sends as the last `count` pieces. Raises CallHangs."""
+    with client.hanging_tails.attempt(id):
+        return list(chain.from_iterable(_request_pieces(client, id, 0, count, TAIL_S)))
 
 
 def _last_lines(client: Any, id: str, since_ns: int, tail: int | None, has_ended: bool) -> list[OutputLine]:

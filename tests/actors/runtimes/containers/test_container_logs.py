@@ -1,13 +1,17 @@
 """The output of containers as engines send it."""
 
 import struct
+from itertools import takewhile
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from fake_engine import Asked, FakeEngine, wanted
 
+from raftyard.actors.messages import ReadOutput
+from raftyard.actors.messages.replicas import ALL_LINES
 from raftyard.actors.runtimes.containers.logs import frames as logs
+from raftyard.actors.runtimes.interface import OutputSources
 
 LONG = "{" + "ä" * 20_000 + "}"
 SIZE = 16 << 10
@@ -90,3 +94,41 @@ def test_all_lines_after_a_time_are_read(tmp_path: Path, newer: int) -> None:
     lines = [str(number) for number in range(9_000)]
     since_ns = logs.nanoseconds("2026-01-01T00:00:00Z") + len(lines) - newer
     assert read(tmp_path, None, timed(stored(*lines)), None, since_ns) == lines[len(lines) - newer :]
+
+
+GAP = "some lines before 2026-01-01T00:00:00Z are missing"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("damaged", "since", "tail", "shown", "omitted"),
+    [
+        (3, 0, ALL_LINES, "12456", [GAP]),
+        (3, 0, 4, "2456", [GAP]),
+        (3, 2, ALL_LINES, "456", [GAP]),
+        (1, 0, ALL_LINES, "23456", [GAP]),
+        (6, 0, ALL_LINES, "12345", ["its last lines are missing"]),
+        (3, 0, 2, "56", []),
+        (3, 4, ALL_LINES, "56", []),
+    ],
+)
+def test_a_damaged_line_hides_no_later_ones_and_is_reported(tmp_path, damaged, since, tail, shown, omitted) -> None:
+    pieces = timed(stored(*"123456"))
+    since_ns = logs.nanoseconds("2026-01-01T00:00:00Z") + since
+
+    def answer(asked: Asked) -> tuple[int, bytes]:
+        count = asked.query["tail"]
+        selected = pieces if count == "all" else pieces[-int(count) :]
+        return 200, framed(list(takewhile(lambda piece: piece != pieces[damaged - 1], selected)))
+
+    with FakeEngine(tmp_path) as engine:
+        runtime = engine.runtime()
+        id = runtime.create(wanted())
+        engine.set_state(id, "running")
+        engine.answers["GET .*/logs"] = answer
+        asked = ReadOutput(ref=1, reply_to="", cluster="0", service="shop_web", since_ns=since_ns, tail=tail)
+        page = runtime.begin_reading(1, asked, OutputSources(present=runtime.list_replicas()))
+        quoted = runtime.logs(id, since_ns, tail)
+
+    assert [line["text"] for line in page["lines"]] == [line.text for line in quoted] == list(shown)
+    assert [omission.partition("; ")[2] for omission in page["omitted"]] == omitted
