@@ -285,6 +285,11 @@ def test_the_values_that_version_0_6_stores_are_read():
     assert unpack_cause(second, "") == k.SecondDatabase(service="db", volume="data")
 
 
+def test_the_values_that_version_0_7_stores_are_read():
+    foreign = b'{"kind":"SecondDatabase","fields":{"service":"old-db-1","volume":"data","is_foreign":true}}'
+    assert unpack_cause(foreign, "") == k.SecondDatabase(service="old-db-1", volume="data", is_foreign=True)
+
+
 def test_a_new_kind_needs_no_stored_text(new_kind):
     assert (pack_cause(TIDE), encode(TIDE)) == (PACKED_TIDE, "waiting for the tide: 1 of 3 replicas failed")
     assert unpack_cause(PACKED_TIDE, encode(TIDE)) == TIDE

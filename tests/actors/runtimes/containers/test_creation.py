@@ -111,3 +111,17 @@ def test_what_the_engine_discards_is_still_known_after_a_restart(engine):
     engine.warnings = ["Limitation discarded."]
     engine.runtime().create(wanted(limits=Limits(memory_mib=64)))
     assert [replica.warnings for replica in engine.runtime().list_replicas()] == ["Limitation discarded."]
+
+
+def test_outdated_networks_have_the_label_of_version_0_6(tmp_path):
+    stored = {"raftyard.outdated-networks": "shop_back shop_front"}
+    networks = ("shop_back", "shop_front")
+    body = build_request(wanted(), EngineFacts(outdated_networks=networks)).body
+    assert stored.items() <= body["Labels"].items()
+
+    with FakeEngine(tmp_path) as engine:
+        runtime = engine.runtime()
+        runtime.create(wanted())
+        engine.created()["Labels"] |= stored
+        [replica] = runtime.list_replicas()
+    assert replica.outdated_networks == networks

@@ -1,0 +1,46 @@
+"""Samples of small formats, as released versions store and send them. They never change."""
+
+from base64 import b64decode
+from pathlib import Path
+from types import SimpleNamespace
+
+import msgspec
+from released_stack import ReleasedStack
+
+from raftyard.actors.node_parts.machine import ClusterMachine
+from raftyard.actors.problems.engines import EngineHealth, engine_problems
+from raftyard.actors.state.machine import ClusterState
+from raftyard.actors.state.tables.exit_history import MemoryKill
+from raftyard.actors.state.values import commands as c
+
+
+def test_a_snapshot_of_version_0_7_has_its_cron_durations_and_memory_kills():
+    state = ClusterState()
+    state.restore(b64decode(Path(__file__).with_name("recorded_runs_and_kills.base64").read_text()))
+
+    cron = state.service_table().known("report").cron
+    kills = state.service_table().known("web").memory_kills
+    assert (cron.runs, cron.blocked, cron.durations_ms) == (3, 1, (5_508, 5_189))
+    assert kills == (MemoryKill(version=1, at_ms=275_572), MemoryKill(version=1, at_ms=295_566))
+
+
+def test_the_leftovers_that_a_host_with_version_0_7_reports_are_a_problem():
+    sent = """{"kind": "container", "away": "", "ports": [], "unhealthy": {},
+        "leftovers": [{"cluster": "staging:7", "service": "db", "replicas": 2}]}"""
+
+    [found] = engine_problems([msgspec.json.decode(sent, type=EngineHealth)])
+
+    assert found["kind"] == "leftover-replicas"
+    assert all(word in found["sentence"] + found["reason"] for word in ("staging", "2 replicas", "db"))
+
+
+def test_a_call_that_scales_data_has_the_outcome_that_the_sessions_of_version_0_6_store():
+    stored = b"\x85\xa2ok\xc3\xa4code\xabscales-data\xa6reason\xa0\xa7version\x00\xabis_finished\xc2"
+    shop = ReleasedStack(rules=18)
+    shop.begin(db={"image": "db", "volumes": [{"source": "data", "target": "/data"}]})
+    machine = ClusterMachine(shop.state, SimpleNamespace(entry_term=1))
+    call = c.ServiceCall(id="a", services=(c.ServiceRequest(name="db", replicas=2),))
+
+    answer = machine.apply(shop.index + 1, c.encode(c.SubmitCall(call=call)))
+
+    assert msgspec.msgpack.encode(answer) == stored
