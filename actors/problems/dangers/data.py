@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from ...responses import Danger
 from ...state.specs.containers import Mount
+from ...state.specs.databases.backups import has_append_only_file
 from ...state.specs.service_data import describe_data
 from ...state.specs.ties import tie_of
 from ...state.specs.volumes import (
@@ -34,6 +35,7 @@ class DataComparison:
                 is_loss = danger["kind"] in ("starts-empty", "other-data") or danger.get("is_deleted")
                 if not (is_loss and self._undoes_unused_volumes()):
                     yield danger
+            yield from self._compare_redis_files()
         if self._successor == old.name and old.name in sides.before:
             yield from self._compare_replicas()
             yield from self._compare_copies()
@@ -124,6 +126,17 @@ class DataComparison:
             return old.danger("other-data", f"{service} continues with other data at {target}: {replaces}.")
         starts = "starts" if new.type == "volume" and is_on_one_engine(new) else "may start"
         return old.danger("starts-empty", f"{service} {starts} empty at {target}: {replaces}.")
+
+    def _compare_redis_files(self) -> Iterator[Danger]:
+        """Report a Redis server that switches to an append-only file, because it does not convert its snapshot."""
+        sides, old, successor = self._sides, self._old, self._successor
+        if not successor or not has_append_only_file(sides.after[successor]):
+            return
+        started = sides.past.list_started(old.name)
+        if started and not has_append_only_file(started[-1].spec):
+            reason = "with `--appendonly yes`, Redis ignores its snapshot"
+            remedy = "To keep its keys, first run `CONFIG SET appendonly yes` in the running server."
+            yield old.danger("starts-empty", f"{successor} may start empty: {reason}. {remedy}")
 
     def _compare_replicas(self) -> Iterator[Danger]:
         """Report the data that scaling down deletes. Anonymous volumes belong to a slot, and are deleted with it."""

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from itertools import takewhile
 
+from ..specs.databases.files import is_database_server
 from ..specs.service import ServiceSpec
 from ..specs.volumes import is_among
 from ..tables.cluster_tables import ClusterTables
@@ -55,6 +56,8 @@ def _has_new_program(tables: ClusterTables, history: ReleaseHistory, service: Se
 
 
 def _runs_other_program(service: Service, spec: ServiceSpec, image: str) -> bool:
+    if spec.command != service.spec.command and is_database_server(service.spec):
+        return True  # Its options decide which files it reads and overwrites.
     if image:
         return image != service.next_image  # One that no host has resolved yet may be new.
     if spec.image or service.spec.image:

@@ -49,11 +49,20 @@ def find_redis_to_save(name: str, spec: ServiceSpec, stack: str, volume: str) ->
     own = "" if mount is None or not mount.source else name_of(mount, stack)
     if not own or not (contains(volume, own) or is_among(volume, (own,))):
         return None
+    if has_append_only_file(spec):
+        return None
+    options = _read_redis_options(spec)
+    return RedisServer(service=name, port=options.get("--port", REDIS_PORT), password=options.get("--requirepass", ""))
+
+
+def has_append_only_file(spec: ServiceSpec) -> bool:
+    """Check whether a service is a Redis server that is told to log its writes. It then loads no snapshot."""
+    return find_database(spec.image) is REDIS and _read_redis_options(spec).get("--appendonly", "").lower() == "yes"
+
+
+def _read_redis_options(spec: ServiceSpec) -> dict[str, str]:
     words = [*(spec.entrypoint or ()), *spec.command]
     programs = [word.partition(" ")[0] for word in words if " " in word]
     if "-c" in words or "redis-server" in programs:
         words = re.findall(r"[^\s'\"]+", " ".join(words))  # A shell splits them.
-    options = dict(pairwise([*words, *spec.env.get("REDIS_ARGS", "").split()]))
-    if options.get("--appendonly") == "yes":
-        return None
-    return RedisServer(service=name, port=options.get("--port", REDIS_PORT), password=options.get("--requirepass", ""))
+    return dict(pairwise([*words, *spec.env.get("REDIS_ARGS", "").split()]))

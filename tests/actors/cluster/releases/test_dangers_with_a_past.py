@@ -106,3 +106,15 @@ def test_an_unchanged_image_is_too_old_for_a_volume_that_a_newer_one_has_opened(
         sim.wait(2)
 
     assert plan(sim, db(volume="other")) == "data-left other-data older-database"
+
+
+def test_redis_may_start_empty_when_it_first_gets_an_append_only_file(sim):
+    def redis(options):
+        return {"redis": {"image": "redis:7", "volumes": ["data:/data"], "command": f"redis-server {options}"}}
+
+    deploy(sim, redis(""))
+    assert plan(sim, redis("--appendonly no")) == ""
+    assert plan(sim, redis("--appendonly yes")) == "starts-empty"
+    deploy(sim, redis("--appendonly yes"))
+    sim.wait(6)
+    assert plan(sim, redis("--appendonly yes --appendfsync always")) == ""

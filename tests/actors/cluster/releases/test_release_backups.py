@@ -284,3 +284,10 @@ def test_a_stack_with_copies_stays_on_its_host() -> None:
         assert [backup.state for backup in shop.state.newest_release("shop").backups] == ["made"]
         shop.sim.wait(15)
         assert (shop.source, shop.is_running(), shop.is_protected()) == (source, True, True)
+
+
+@pytest.mark.slow
+def test_a_database_is_backed_up_before_it_gets_other_options(shop: Shop) -> None:
+    shop.release(db={"image": "redis:7"})
+    verdict = shop.release(db={"image": "redis:7", "command": "redis-server --appendonly yes"})
+    assert [backup["release"] for backup in verdict["backups"]] == [3]
