@@ -113,6 +113,7 @@ def test_redis_may_start_empty_when_it_first_gets_an_append_only_file(sim):
         return {"redis": {"image": "redis:7", "volumes": ["data:/data"], "command": f"redis-server {options}"}}
 
     deploy(sim, redis(""))
+    sim.wait(6)
     assert plan(sim, redis("--appendonly no")) == ""
     assert plan(sim, redis("--appendonly yes")) == "starts-empty"
     deploy(sim, redis("--appendonly yes"))
