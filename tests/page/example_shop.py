@@ -35,7 +35,9 @@ class ExampleShop(LargeCluster):
 
     def _health(self) -> dict[str, Any]:
         message = "1 of 3 replicas failed; paused until the service is changed"
-        failed = problem_with("shop_api", running=3, version=12, update="paused", update_message=message, exit=EXIT)
+        failed = problem_with(
+            "shop_api", running=3, version=12, release=12, update="paused", update_message=message, exit=EXIT
+        )
         return health_of([failed], None)
 
     def cluster(self, cluster: str, view: str, page: Any) -> dict[str, Any]:
