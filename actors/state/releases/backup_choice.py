@@ -84,12 +84,18 @@ def list_kept_snapshots(tables: ClusterTables, volume: str) -> tuple[str, ...]:
 
 def list_failed_releases(timeline: Timeline) -> list[Release]:
     """List the newest release and its predecessors, back to the last one that worked or was a rollback."""
-    *earlier, newest = timeline.releases
+    newest = timeline.releases[-1]
+    return [*_list_failed_up_to(timeline, newest.number - 1), newest]
+
+
+def _list_failed_up_to(timeline: Timeline, number: int) -> list[Release]:
+    """List the consecutive deployments that have not worked, ending with this release. Empty if it has worked."""
+    earlier = [release for release in timeline.releases if release.number <= number]
 
     def has_failed(release: Release) -> bool:
         return release.restores is None and timeline.judge_release(release) != "worked"
 
-    return [*reversed([*takewhile(has_failed, reversed(earlier))]), newest]
+    return [*takewhile(has_failed, reversed(earlier))][::-1]
 
 
 def list_undone_releases(timeline: Timeline, target: int, services: Collection[str]) -> list[Release]:
@@ -101,7 +107,9 @@ def list_undone_releases(timeline: Timeline, target: int, services: Collection[s
             undone = []
         elif any(name in services for name in release.changes):
             undone.append(release)
-    return undone
+    # If the target itself has failed, the backups after it may contain its damage.
+    failed = _list_failed_up_to(timeline, target) if undone else []
+    return [release for release in failed if not release.changes.keys().isdisjoint(services)] + undone
 
 
 def choose_undoing_backups(tables: ClusterTables, undone: Iterable[Release]) -> list[tuple[int, ReleaseBackup]]:

@@ -10,7 +10,7 @@ from ..values.removals import Definition
 from .doubts import Doubt, KeptChange, Rejection
 from .plans import Rollback
 
-ALREADY_UNDONE = "The failed release has already been rolled back. This would also undo the one before, which worked."
+ALREADY_UNDONE = "The failed release has already been rolled back. This would also undo the one before."
 MAX_NAMED_VARIABLES = 3
 _FIELD_NAMES = {
     "env": "variables",

@@ -291,3 +291,12 @@ def test_a_database_is_backed_up_before_it_gets_other_options(shop: Shop) -> Non
     shop.release(db={"image": "redis:7"})
     verdict = shop.release(db={"image": "redis:7", "command": "redis-server --appendonly yes"})
     assert [backup["release"] for backup in verdict["backups"]] == [3]
+
+
+@pytest.mark.slow
+def test_undoing_a_second_failure_names_the_backup_from_before_the_first(shop: Shop) -> None:
+    shop.release(migrate=job("migrate:2", 1))
+    deployed = shop.ask(ChangeStack(stack="shop", body=document(migrate=job("migrate:3", 1))))
+    assert shop.finish()["state"] == "failed"
+    plan = shop.ask(DescribeStackRollback(stack="shop", undo=deployed["log_index"]))
+    assert [backup["release"] for backup in plan["undoing_backups"]] == [2]
