@@ -98,12 +98,14 @@ class FailedStarts:
         return any(_succeeds(wanted, start) for start in self.starts.values())
 
     def _needs_time(self, start: _FailedStart) -> bool:
-        if self._context.now_ns() >= start.until_ns or not self._has_older_version(start.replica):
+        if self._context.now_ns() >= start.until_ns:
             return False
         if start.check is not None and self._checks.is_healthy(start.replica.id):
             return False
         successors = [wanted for wanted in self._table.wanted.values() if _succeeds(wanted, start)]
-        return all(_is_automatic_restart(wanted, start) for wanted in successors)
+        if successors:
+            return all(_is_automatic_restart(wanted, start) for wanted in successors)
+        return self._has_older_version(start.replica)
 
     def _has_older_version(self, replica: ObservedReplica) -> bool:
         return any(

@@ -211,7 +211,11 @@ def test_a_replica_that_stops_first_finishes_its_start_while_another_serves(is_d
         services["web"] |= {"healthcheck": CHECK, "x-raftyard": {"simulate": {"start_s": 60}}}
         services["web"]["deploy"]["update_config"]["order"] = "stop-first"
         assert shop.follow(shop.deploy(services))["state"] == "failed"
-        shop.wait(15)
+        shop.wait(7)
+        engine = shop.hosts[0].engine
+        old = min([one for one in engine.seen() if one.service == "shop_web"], key=lambda one: one.version)
+        engine.signal_replica(shop.sim.now_ns, old.id, is_kill=True)
+        shop.wait(8)
         assert (shop.running("web"), shop.started.count(("web", 2))) == ({1, 2}, 1)
         if is_deployed_again:
             shop.deploy(services)
