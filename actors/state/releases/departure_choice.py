@@ -176,12 +176,14 @@ def judge_departure(tables: ClusterTables, service: Service, now_ms: int) -> Jud
     newest = timeline.releases[-1]
     # After a change of single services, nobody knows what they need. Only the next deployment tells.
     is_mixed = newest.origin.index > departure.last_index or not newest.services.keys() <= timeline.services.keys()
-    if is_mixed or departure.phase == "returned":
+    # A service that has returned, or may yet have to, can need any of the others that are leaving.
+    departures = [other.departure for other in tables.services.of_stack(service.stack) if other.departure]
+    if is_mixed or any(other.phase == "returned" for other in departures):
         return "failed"
     changed = [name for release in timeline.releases if release.number >= departure.release for name in release.changes]
     # A job that is finishing may need the other services that are leaving.
     judgements: list[Judgement] = ["pending" if list_leaving_jobs(tables, service.stack) else "worked"]
-    if now_ms < departure.held_until_ms:
+    if any(now_ms < other.held_until_ms for other in departures):
         judgements.append("monitoring")
     for member in timeline.services.values():
         if member.name in changed:

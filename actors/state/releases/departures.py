@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from ..domains.kept_guards import update_removed_guards
 from ..services.commands import remove_service
-from ..services.outcomes import record_outcome
+from ..services.outcomes import record_failure, record_outcome
 from ..services.removals import store_departure
 from ..services.stopping import start_replicas, stop_replicas
 from ..specs.shared_addresses import share_addresses
@@ -53,7 +53,7 @@ def judge_handover(tables: ClusterTables, change: Change, command: c.JudgeHandov
         return Outcome(services=True)
     returned = replace(service.departure, phase="returned", displaced={heir.name: command.failure})
     store_departure(tables, change, service, returned)
-    record_outcome(tables, heir)
+    record_failure(tables, heir)
     stop_replicas(tables, change, heir)
     return Outcome(services=True)
 

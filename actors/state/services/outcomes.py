@@ -140,6 +140,13 @@ def record_outcome(tables: ClusterTables, service: Service) -> None:
         _store_current(tables, service, observe_version(tables, service, version))
 
 
+def record_failure(tables: ClusterTables, service: Service) -> None:
+    """Record that the current version has failed although its replicas run. This must be called before they stop."""
+    if (version := _find_current(tables, service)) is not None:
+        observed = observe_version(tables, service, version)
+        _store_current(tables, service, replace(observed, progress="failed"))
+
+
 def record_crashes(tables: ClusterTables, service: Service, count: int, duration_ms: int) -> None:
     """Record that `count` replicas of the current version have crashed, the oldest of them after running for
     `duration_ms`."""
