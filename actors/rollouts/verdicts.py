@@ -60,7 +60,7 @@ class Rollout:
     ) -> RolloutView:
         """Return the verdict on these services. A service without facts no longer exists."""
         self.judged_s = now_s
-        problems = [_weigh_requests(problem, services.get(problem.get("service", ""))) for problem in problems]
+        problems = [_weigh_requests(problem, services) for problem in problems]
         by_service: dict[str | None, list[ProblemView]] = {}
         for problem in problems:
             by_service.setdefault(problem.get("service"), []).append(problem)
@@ -156,15 +156,18 @@ class Rollout:
         return worst if self.judged_s - since_s >= worst["fails_after_s"] else None
 
 
-def _weigh_requests(problem: ProblemView, facts: RolloutFacts | None) -> ProblemView:
+def _weigh_requests(problem: ProblemView, services: Mapping[str, RolloutFacts | None]) -> ProblemView:
     """Adjust a `requests-fail` problem so that it only fails a change if no request succeeds. `judge_release` has
     already compared the versions."""
+    facts = services.get(problem.get("service", ""))
     if problem["kind"] != "requests-fail" or facts is None:
         return problem
     problem, spec = problem.copy(), facts["service"].get("spec", {})
     is_changed = facts.get("is_changed", True)
     is_older = not is_changed or facts.get("was_failing", False)
-    if is_older:
+    if not is_changed and any(other.get("is_changed") for other in services.values() if other):
+        problem["reason"] += " This release has not changed that service, but may have changed one that it needs."
+    elif is_older:
         problem["reason"] += f" {_ALREADY_FAILING}"
     if not is_changed or facts.get("has_answered") or not is_judged(spec.get("update", {}).get("max_failure_ratio", 0)):
         problem.pop("fails_after_s", None)

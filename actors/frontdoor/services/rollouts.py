@@ -110,7 +110,7 @@ class Rollouts(Part):
                 new, old = [samples.of_version[number, template] for number, template in facts["compared"]]
                 facts["has_answered"] = any(sample.good for sample in new)
                 # The release itself may have broken the old version, as by renaming its database.
-                earlier = [sample for sample in old if sample.age_s >= facts.get("update_age_s", 0.0)]
+                earlier = [sample for sample in old if sample.age_s >= facts["age_s"]]
                 facts["was_failing"] = old is not new and has_errors(earlier) and has_errors(new)
             return problems
 

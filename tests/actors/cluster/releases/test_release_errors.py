@@ -9,6 +9,7 @@ from served_simulation import VisitedProxy
 
 from raftyard.actors.requests import (
     ChangeService,
+    DescribeReleases,
     DescribeService,
     RemoveStack,
     ResumeUpdate,
@@ -170,3 +171,29 @@ def test_a_renamed_site_is_judged_by_its_visitors_although_another_service_has_f
         assert shop.follow(shop.deploy(services))["state"] == "failed"
         shop.wait(8)
         assert shop.visit() == serving
+
+
+@pytest.mark.slow
+def test_a_renamed_site_that_returns_keeps_the_store_that_has_left_with_it():
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        shop.follow(shop.deploy(shop.services(1) | {"store": {"image": "redis:7"}}))
+        shop.wait(3)
+        services = shop.services(2, "errors")
+        services["app"] = services.pop("web")
+        assert shop.follow(shop.deploy(services))["state"] == "failed"
+        shop.wait(10)
+        assert (shop.visit(), shop.running("store")) == ({1}, {7})
+        assert shop.sim.ask(DescribeReleases(stack="shop"), "the releases")["results"][0]["outcome"] == "failed"
+
+
+@pytest.mark.slow
+def test_the_errors_of_an_unchanged_site_may_be_due_to_the_release_of_another_service():
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        shop.release(1)
+        changed = shop.deploy(shop.services(1) | {"worker": shop.services(2)["worker"]})
+        shop.flaws[1] = "errors"
+        shop.wait(10)
+        [warning] = shop.follow(changed)["problems"]
+        assert warning["reason"].endswith("may have changed one that it needs.")
