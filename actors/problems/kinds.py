@@ -858,6 +858,13 @@ KINDS: Mapping[str, Kind] = {
         reason="It is left running, because it may be importing, migrating or recovering data. {problem}",
         command=LOGS,
     ),
+    "database-silent": Kind(
+        severity="warning",
+        sentence="The database {service} has not listened since it started.",
+        reason="It may still be importing data, or only listen on 127.0.0.1. If its clients use a Unix socket, give it "
+        "a health check.",
+        command=LOGS,
+    ),
     "unhealthy": Kind(
         severity="error",
         sentence="{replicas} unhealthy.",

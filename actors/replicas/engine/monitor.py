@@ -28,6 +28,7 @@ MAX_DATABASE_START_S = 60.0
 """After this time without a port, a database with data is reported, and any other fails."""
 _NO_DATABASE_PORT = (
     f"it has not listened within {MAX_DATABASE_START_S:.0f} s, unlike its previous version. "
+    "A port on 127.0.0.1 does not count. "
     "If it needs more time, or its clients now use a Unix socket, give it a health check"
 )
 LATE_S = 1.0

@@ -331,6 +331,11 @@ class ServiceQueries:
         """Check whether a domain routes to a port on which the current version of a service has not listened yet."""
         return evidence.has_unopened_port(self._tables, self._tables.services.known(service))
 
+    def list_silent_databases(self, now_ms: int) -> list[str]:
+        """List the new databases that have run for a while without any sign that they work."""
+        tables = self._tables
+        return [service.name for service in tables.services if first_starts.is_database_silent(tables, service, now_ms)]
+
     def is_database_starting(self, service: str, now_ms: int) -> bool:
         """Check whether a service is a new database that runs, but does not listen yet."""
         return first_starts.is_database_starting(self._tables, self._tables.services.known(service), now_ms)

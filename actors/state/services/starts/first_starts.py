@@ -10,6 +10,8 @@ from .evidence import is_real
 
 AWAITED_MS = 120_000
 """How long a deployment waits for a running database to listen. It may have no port at all."""
+SILENT_MS = 60_000
+"""After this time, the status warns of it."""
 
 
 def is_new_database(service: Service) -> bool:
@@ -21,14 +23,32 @@ def need_for_port(service: Service) -> DatabasePort:
     """Say whether the current version is a database that has yet to show an open port."""
     if service.last_listened == service.template or not is_database_server(service.spec):
         return ""
-    # With another network mode, its clients may use 127.0.0.1 or a Unix socket.
-    has_own_address = service.spec.network_mode in ("", "bridge")
-    return "required" if has_own_address and 0 < service.last_listened < service.template else "watched"
+    return "required" if _has_own_address(service) and 0 < service.last_listened < service.template else "watched"
 
 
 def is_database_starting(tables: ClusterTables, service: Service, now_ms: int) -> bool:
     """Check whether a new database runs, but may still be importing its data."""
-    if not is_new_database(service):
+    age_ms = _measure_first_start_ms(tables, service, now_ms)
+    return age_ms is not None and age_ms < AWAITED_MS
+
+
+def is_database_silent(tables: ClusterTables, service: Service, now_ms: int) -> bool:
+    """Check whether a new database has run for a while, and neither a port nor a health check shows that it works."""
+    age_ms = _measure_first_start_ms(tables, service, now_ms)
+    if age_ms is None or age_ms < SILENT_MS:
         return False
+    check = service.spec.healthcheck
+    return _has_own_address(service) and (check is None or check.disable)
+
+
+def _measure_first_start_ms(tables: ClusterTables, service: Service, now_ms: int) -> int | None:
+    """Return for how long a new database has been running without listening. None for any other service."""
+    if not is_new_database(service):
+        return None
     running = tables.replicas_of(service).of_version(service.template).running()
-    return bool(running) and now_ms - running.first_change_ms() < AWAITED_MS and is_real(tables, service)
+    return now_ms - running.first_change_ms() if running and is_real(tables, service) else None
+
+
+def _has_own_address(service: Service) -> bool:
+    """Check whether clients need an open port. With another network mode, they may use 127.0.0.1 or a Unix socket."""
+    return service.spec.network_mode in ("", "bridge")

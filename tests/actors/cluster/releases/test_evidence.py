@@ -97,6 +97,10 @@ def test_a_database_without_any_port_only_delays_its_deployment(shop):
     changed = shop.deploy({"db": SERVED_DATABASE})
     shop.wait(125)
     assert verdict(shop, changed)["state"] == "succeeded"
+    assert [problem["kind"] for problem in verdict(shop, changed)["problems"]] == ["database-silent"]
+    shop.engine.ports.clear()
+    shop.wait(6)
+    assert not shop.problems()
 
 
 @pytest.mark.parametrize(

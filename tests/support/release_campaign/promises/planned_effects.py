@@ -143,7 +143,10 @@ class EffectsArePlanned(PromiseChecker):
 
     def _count_working(self) -> dict[str, Counter[Any]]:
         counts: dict[str, Counter[Any]] = {}
+        visited = self.world.list_visited()
         for container in self.world.list_working():
+            if container.program.flaw == "slow" and container not in visited:
+                continue  # It has just finished its start after a failed release, and gets no clients.
             version = container.program.image, *sorted(container.env.items())
             counts.setdefault(container.service, Counter())[version] += 1
         return counts
