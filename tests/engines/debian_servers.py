@@ -21,10 +21,11 @@ class DebianServer(Machine):
         self.path(path).write_text(text)
 
     def use_packages_of(self, suite: str) -> None:
-        """Point apt and pip at this release."""
+        """Point apt and pip at this release. pip also finds what a test puts into /srv/wheels."""
         mirror = f"/srv/debian/{suite}/mirror"
         self.write("/etc/apt/sources.list", f"deb [trusted=yes] file:{mirror}/packages ./\n")
-        self.write("/etc/pip.conf", f"[global]\nno-index = true\nfind-links = {mirror}/wheels\n")
+        self.write("/etc/pip.conf", f"[global]\nno-index = true\nfind-links = {mirror}/wheels /srv/wheels\n")
+        self.path("/srv/wheels").mkdir(exist_ok=True)
 
     def apt(self, words: str) -> None:
         options = "--yes -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold"
@@ -37,17 +38,24 @@ class DebianServer(Machine):
 
 
 @contextmanager
-def debian_server(suite: str, folder: Path) -> Iterator[DebianServer]:
-    """A running server, whose disk is `folder`."""
+def stopped_debian_server(suite: str, folder: Path) -> Iterator[DebianServer]:
+    """A server that has not started yet, whose disk is `folder`."""
     if not (SYSTEMS / suite / "root").exists():
-        pytest.skip("run `bash .ci/long maintenance`, which prepares Debian")
+        pytest.skip(f"needs Debian {suite}, which .ci/long prepares with .ci/debian-system")
     server = DebianServer(folder, SYSTEMS / suite / "root")
     try:
+        yield server
+    finally:
+        server.power_off()
+        shutil.rmtree(folder)
+
+
+@contextmanager
+def debian_server(suite: str, folder: Path) -> Iterator[DebianServer]:
+    """A running server, whose disk is `folder`."""
+    with stopped_debian_server(suite, folder) as server:
         server.start()
         server.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
         server.write("/etc/hosts", "127.0.0.1 localhost\n")
         server.use_packages_of(suite)
         yield server
-    finally:
-        server.power_off()
-        shutil.rmtree(folder)

@@ -31,6 +31,14 @@ def readme_blocks() -> tuple[str, list[str]]:
     return compose, commands.splitlines()
 
 
+def copy_sources(clone: Path) -> None:
+    """Copy the files of this checkout that an installation needs."""
+    for folder in ("actors", "api", "cli", "raftyard"):
+        shutil.copytree(ROOT / folder, clone / folder)
+    for file in ("LICENSE", "README.md", "pyproject.toml", "setup.cfg"):
+        shutil.copy(ROOT / file, clone)
+
+
 def type_in_clone(machine: Machine, command: str) -> str:
     """Run a command as root, for whom sudo changes nothing, and return its output."""
     return machine.shell(f'sudo() {{ "$@"; }}; cd /srv/raftyard && {command}')
@@ -44,10 +52,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
     with fresh_machine(tmp_path_factory.mktemp("server")) as machine:
         clone = machine.files / "srv/raftyard"
         write_files(machine.files, MACHINE | {"srv/raftyard/compose.yaml": compose})
-        for folder in ("actors", "api", "cli", "raftyard"):
-            shutil.copytree(ROOT / folder, clone / folder)
-        for file in ("LICENSE", "README.md", "pyproject.toml", "setup.cfg"):
-            shutil.copy(ROOT / file, clone)
+        copy_sources(clone)
         pack_requirements("raftyard", ("hosts", "notify"), machine.files / "srv")
         pack(distribution("setuptools"), machine.files / "srv")
         machine.start()

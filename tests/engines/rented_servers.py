@@ -5,8 +5,8 @@
 | DNS | pebble's name server |
 | Let's Encrypt | pebble |
 | Docker Hub | a registry, with the images of .ci/engines |
-| Debian's mirror | the packages that .ci/long downloads to build/packages |
-| PyPI | wheels of what is installed beside the tests |
+| Debian's mirror | the packages that .ci/long downloads to build/debian or build/packages |
+| PyPI | the wheels in build/debian, and wheels of what is installed beside the tests |
 | S3 | object_store.py |
 | ntfy.sh | a web server that stores what it is sent |
 | the reader's laptop, the backup account, GitHub's runner | the fourth machine itself |
@@ -23,6 +23,7 @@ from contextlib import ExitStack, contextmanager
 from itertools import count
 from pathlib import Path
 
+from debian_servers import stopped_debian_server
 from fresh_machine import Machine, fresh_machine
 from network_hosts import Namespace
 from waiting import until
@@ -47,11 +48,7 @@ class Topic(BaseHTTPRequestHandler):
         self.send_response(200); self.end_headers()
 HTTPServer(("", 8080), Topic).serve_forever()
 """
-DOCKER = {
-    "storage-driver": "vfs",  # The files of a machine are in an overlay, on which Docker cannot put another.
-    "registry-mirrors": ["http://hub.example.com:5000"],
-    "insecure-registries": ["203.0.113.0/24"],
-}
+DOCKER = {"registry-mirrors": ["http://hub.example.com:5000"], "insecure-registries": ["203.0.113.0/24"]}
 FILES = {
     "etc/apt/sources.list": "deb [trusted=yes] file:/srv/packages ./\n",
     "etc/docker/daemon.json": json.dumps(DOCKER),
@@ -62,12 +59,13 @@ FILES = {
 }
 BEGIN = """
 set -e
-rm -rf /etc/apt/sources.list.d/* /var/lib/apt/lists/* /var/lib/docker /usr/sbin/policy-rc.d /usr/local/bin/docker
+rm -rf /etc/apt/sources.list.d/* /var/lib/apt/lists/* /var/lib/docker/* /usr/sbin/policy-rc.d /usr/local/bin/docker
 rm -f /etc/ssh/sshd_not_to_be_run /etc/ssh/ssh_host_*
 sed -i s#:/root:#:/home/root:# /etc/passwd
 mkdir -p -m 700 /home/root/.ssh
 ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
-systemctl enable --now ssh
+systemctl enable ssh
+systemctl restart ssh
 """
 
 
@@ -107,14 +105,19 @@ class Rented:
 
 
 @contextmanager
-def rented_servers(folder: Path, servers: dict[str, str] = SERVERS, equipped: tuple[str, ...] = ()) -> Iterator[Rented]:
-    """`equipped` servers already have Docker and the other programs, which saves time."""
+def rented_servers(
+    folder: Path, servers: dict[str, str] = SERVERS, equipped: tuple[str, ...] = (), suite: str = ""
+) -> Iterator[Rented]:
+    """With a `suite`, the servers have a minimal installation of that Debian release. Otherwise, they have this
+    machine's system, and the `equipped` ones keep Docker and the other programs, which saves time."""
     downloads = _downloads(folder / "downloads")
     with ExitStack() as stack:
         switch = Namespace()
         stack.callback(switch.close)
         switch.run("ip", "link", "add", "bridge", "up", "type", "bridge")
-        machines = {name: stack.enter_context(_machine(folder / name)) for name in ("outside", *servers)}
+        machines = {"outside": stack.enter_context(_machine(folder / "outside"))}
+        for name in servers:
+            machines[name] = stack.enter_context(_machine(folder / name, suite))
         rented = Rented(machines, switch, servers)
         for name, machine in rented.machines.items():
             shutil.copytree(downloads, machine.files / "srv")
@@ -126,16 +129,26 @@ def rented_servers(folder: Path, servers: dict[str, str] = SERVERS, equipped: tu
             machine = rented.machines[name]
             machine.path("/home/root/.ssh/authorized_keys").write_text(key)
             machine.shell(f"echo '{authorities}' >>/etc/ssl/certs/ca-certificates.crt")
-            machine.shell(f"dpkg --purge {'podman' if name in equipped else REMOVED}")
+            if suite:
+                machine.use_packages_of(suite)
+            else:
+                machine.shell(f"dpkg --purge {'podman' if name in equipped else REMOVED}")
         yield rented
 
 
 @contextmanager
-def _machine(folder: Path) -> Iterator[Machine]:
+def _machine(folder: Path, suite: str = "") -> Iterator[Machine]:
     folder.mkdir()
-    with fresh_machine(folder) as machine:
+    if suite:
+        stopped = stopped_debian_server(suite, folder)
+        files = FILES
+    else:
+        stopped = fresh_machine(folder)
+        # All files of such a machine are in an overlay, on which Docker cannot put another.
+        files = FILES | {"etc/docker/daemon.json": json.dumps(DOCKER | {"storage-driver": "vfs"})}
+    with stopped as machine:
         names = {"etc/hostname": f"{folder.name}\n", "etc/hosts": f"127.0.0.1 localhost\n127.0.1.1 {folder.name}\n"}
-        for path, text in (FILES | names).items():
+        for path, text in (files | names).items():
             (machine.files / path).parent.mkdir(parents=True, exist_ok=True)
             (machine.files / path).write_text(text)
         yield machine
@@ -188,6 +201,6 @@ def _start_internet(rented: Rented) -> None:
         """
     )
     socket = f"unix://{outside.path('/run/docker.sock')}"
-    subprocess.run([ROOT / ".ci/engines", "import", socket, "busybox", "postgres", "whoami"], check=True)
-    for image in ("library/busybox:1", "library/postgres:15", "traefik/whoami"):
+    subprocess.run([ROOT / ".ci/engines", "import", socket, "busybox", "postgres", "redis", "whoami"], check=True)
+    for image in ("library/busybox:1", "library/postgres:15", "library/redis:7", "traefik/whoami"):
         outside.shell(f"docker tag {image} hub.example.com:5000/{image} && docker push hub.example.com:5000/{image}")

@@ -19,7 +19,7 @@ from waiting import attempts, until
 
 from raftyard.actors.projects.docker_compose import find_compose
 
-pytestmark = [pytest.mark.engines, pytest.mark.story, pytest.mark.timeout(900), pytest.mark.release("tutorial")]
+pytestmark = [pytest.mark.engines, pytest.mark.story, pytest.mark.timeout(1800), pytest.mark.release("tutorial")]
 
 PAGES = ONE_SERVER, THREE_SERVERS = "docs/one-server.md", "docs/tutorial.md"
 PATIENCE_S = 120.0
@@ -142,12 +142,13 @@ class Newcomer:
             print(f"runner$ {command}\n{printed}")
 
 
-@pytest.fixture(scope="module")
-def rented(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rented]:
+@pytest.fixture(scope="module", params=["trixie", pytest.param("bookworm", marks=pytest.mark.extended)])
+def rented(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rented]:
+    """Servers with Debian 13, with which the pages begin, or with Debian 12."""
     skip_without_namespaces()
     if not PACKAGES.is_dir():
         pytest.skip("needs the packages that .ci/long downloads")
-    with rented_servers(tmp_path_factory.mktemp("rented")) as made:
+    with rented_servers(tmp_path_factory.mktemp("rented"), suite=request.param) as made:
         yield made
 
 

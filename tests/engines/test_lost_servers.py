@@ -64,11 +64,10 @@ class Owner:
         outside, shop = self.rented.outside, Path(__file__).with_name("month") / "shop"
         socket, hub = f"unix://{outside.path('/run/docker.sock')}", "hub.example.com:5000/library"
         script = f"""
-            {ROOT}/.ci/engines import {socket} redis && docker tag redis:7 {hub}/redis:7
             docker import {FILES} shop-base
             docker build -q --tag {hub}/nginx:1.22 nginx
             docker build -q --tag {hub}/shop:1 app
-            for image in redis:7 nginx:1.22 shop:1; do docker push -q {hub}/$image; done
+            for image in nginx:1.22 shop:1; do docker push -q {hub}/$image; done
         """
         variables = os.environ | {"DOCKER_HOST": socket, "DOCKER_BUILDKIT": "0"}
         subprocess.run(["sh", "-ec", script], cwd=shop, env=variables, check=True)
