@@ -6,6 +6,7 @@ others there, as if somebody had pulled the plug.
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import signal
@@ -108,7 +109,10 @@ class Host(Namespaces):
         ]
         if "RAFTYARD_ENGINES_ROOT" in os.environ:  # .ci/newest-engines
             words = ["unshare", "--mount", str(Path(__file__).parents[1] / ".ci" / "engines"), "enter", *words]
-            words += ["--feature", f"containerd-snapshotter={str(self._store == 'containerd').lower()}"]
+            # Debian 13's Docker 26 has no option --feature.
+            features = {"containerd-snapshotter": self._store == "containerd"}
+            (at / "daemon.json").write_text(json.dumps({"features": features}))
+            words += ["--config-file", f"{at}/daemon.json"]
         self.start(words, "docker.log")
         until(lambda: (at / "docker.sock").exists())
         if image is not None:
