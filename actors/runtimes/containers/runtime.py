@@ -83,13 +83,13 @@ from .images.store import Images
 from .labels import LABEL
 from .later_tasks import LaterTask, LaterTasks
 from .listening import check_ports, find_listening
-from .logs.damage import read_past_damage
+from .logs.damage import can_search_log, read_past_damage
 from .logs.frames import stream_logs
 from .logs.podman import PodmanLogs
 from .logs.rotation import read_rotation
 from .networks.checks import find_neighbours
 from .networks.spanning_networks import SpanningNetworks
-from .observation import ReplicaObserver, inspect_state
+from .observation import ReplicaObserver, inspect_details, inspect_state
 from .podman import for_podman
 from .request_body import (
     ContainerRequest,
@@ -591,16 +591,16 @@ class DockerRuntime:
         return tuple(lines[surplus:])
 
     def _read_blocks(self, id: str, since_ns: int, tail: int | None) -> Iterator[Block]:
-        details = inspect_state(self._api, id)
-        has_ended = details is not None and not details["Running"]
+        details = inspect_details(self._api, id)
+        has_ended = details is not None and not details["State"]["Running"]
         with refusing(self._api) as client:
             if self._podman_logs.can_read(id):
                 yield from self._podman_logs.read_blocks(id, since_ns, tail, None if has_ended else time.time_ns())
-            elif self._api.is_podman:
-                yield from stream_logs(client, id, since_ns, tail, counts_seconds=True, has_ended=has_ended)
-            else:
-                blocks = stream_logs(client, id, since_ns, tail, counts_seconds=False, has_ended=has_ended)
-                yield from read_past_damage(client, id, blocks, since_ns, tail)
+                return
+            blocks = stream_logs(client, id, since_ns, tail, counts_seconds=self._api.is_podman, has_ended=has_ended)
+            if not self._api.is_podman and can_search_log(details or {}):
+                blocks = read_past_damage(client, id, blocks, since_ns, tail)
+            yield from blocks
 
     def _find_rotation(self, id: str) -> Rotation | None:
         if self._api.is_podman:

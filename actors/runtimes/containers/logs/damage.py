@@ -6,15 +6,23 @@ damage is intact. A reading is therefore complete if it reaches the line that a 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from ....state.specs.containers import JSON_FILE
 from ...interface import LogDamaged, OutputLine
 from ..client.hanging_calls import CallHangs
 from .frames import Piece, fetch_last_pieces, join_pieces
 
 MAX_RECOVERED_PIECES = 8_192
 """How much is read after the damage. The search requests it several times, and holds it in memory."""
+
+
+def can_search_log(details: Mapping[str, Any]) -> bool:
+    """Check whether an inspected container has a log in which it is safe to look for damage. With the driver `local`,
+    a tail across zeros crashes Docker 20.10."""
+    config = (details.get("HostConfig") or {}).get("LogConfig") or {}
+    return (config.get("Type") or JSON_FILE) == JSON_FILE
 
 
 def read_past_damage(

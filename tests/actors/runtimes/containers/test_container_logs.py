@@ -11,6 +11,7 @@ from fake_engine import Asked, FakeEngine, wanted
 from raftyard.actors.messages import ReadOutput
 from raftyard.actors.messages.replicas import ALL_LINES
 from raftyard.actors.runtimes.containers.logs import frames as logs
+from raftyard.actors.runtimes.containers.logs.damage import can_search_log
 from raftyard.actors.runtimes.interface import OutputSources
 
 LONG = "{" + "ä" * 20_000 + "}"
@@ -132,3 +133,8 @@ def test_a_damaged_line_hides_no_later_ones_and_is_reported(tmp_path, damaged, s
 
     assert [line["text"] for line in page["lines"]] == [line.text for line in quoted] == list(shown)
     assert [omission.partition("; ")[2] for omission in page["omitted"]] == omitted
+
+
+@pytest.mark.parametrize(("driver", "is_searched"), [("json-file", True), ("local", False), ("journald", False)])
+def test_only_json_files_are_searched_for_damage(driver: str, is_searched: bool) -> None:
+    assert can_search_log({"HostConfig": {"LogConfig": {"Type": driver}}}) == is_searched
