@@ -196,6 +196,12 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard service rollback {service}",
         fails_after_s=0,
     ),
+    "held-by-job": Kind(
+        severity="error",
+        sentence="{service} is down, because the job {job} has failed.",
+        reason="Fix the job and deploy again, or roll back.",
+        command="raftyard logs {job}",
+    ),
     "rollback-failed": Kind(
         severity="error",
         sentence="The rollback of {service} failed.",

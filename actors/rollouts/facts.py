@@ -100,6 +100,8 @@ class RolloutFacts(TypedDict):
     versions: NotRequired[Versions]
     is_held: NotRequired[bool]
     """Whether its new replicas wait for another service."""
+    failed_job: NotRequired[str]
+    """The failed job that its update waits for, once everything that can start without that job has started."""
     ending_command: NotRequired[str]
     """For a job whose new version waits for an earlier run: the command that ends that run."""
     stack_rollback: NotRequired[str]

@@ -39,6 +39,8 @@ def are_replicas_ready(facts: RolloutFacts, max_monitor_s: float | None) -> bool
         return False
     if "standbys" in service and service["replicas"]:
         return _is_database_ready(facts)
+    if not service["replicas"] and facts.get("is_held"):
+        return not service["placed"]  # Its update stays unfinished, for the replicas that it may get later.
     ready = service["running"] + service["completed"] + _count_exited(service)
     return ready >= service["replicas"] >= service["placed"] and update_state(service) not in _UNFINISHED
 

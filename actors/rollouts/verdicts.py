@@ -72,6 +72,7 @@ class Rollout:
             for name, facts in services.items()
         ]
         fail_displaced(verdicts, services)
+        _fail_held(verdicts, services)
         warnings = [
             problem
             for problem in problems
@@ -154,6 +155,20 @@ class Rollout:
             since_s = self.judged_s
         self._problem_since[service] = worst["kind"], since_s
         return worst if self.judged_s - since_s >= worst["fails_after_s"] else None
+
+
+def _fail_held(verdicts: list[ServiceRollout], services: Mapping[str, RolloutFacts | None]) -> None:
+    """Fail the services that wait for a failed job outside the change. Inside it, the job has its own verdict."""
+    for verdict in verdicts:
+        name = verdict["name"]
+        facts = services[name]
+        job = None if facts is None else facts.get("failed_job")
+        if facts is None or job is None or job in services or verdict["state"] != "in-progress":
+            continue
+        state = "is running, but with its previous version" if facts["service"]["running"] else "is not running"
+        problem = _describe_failure("job-failed", name, f"{name} {state}, because the job {job} has failed.")
+        problem["reason"] = "Fix the job and deploy again, or roll back."
+        verdict.update({"state": "failed", "cause": "job-failed", "problem": problem})
 
 
 def _weigh_requests(problem: ProblemView, services: Mapping[str, RolloutFacts | None]) -> ProblemView:

@@ -247,3 +247,6 @@ class Rules(IntEnum):
     """A deployment that only changes a number of replicas is a release (`releases/recording.py`)."""
     ROLLBACKS_KEEP_STOPS = 19
     """A rollback names the services that stay stopped, and says how it was requested (`releases/restoring.py`)."""
+    MIGRATIONS_ARE_NOT_SKIPPED = 19
+    """A new version waits for its jobs even after a stop, after scaling to zero, or in a cron service. A failed job
+    only starts again with the version that failed (`tables/failed_jobs.py`)."""

@@ -286,6 +286,7 @@ EXAMPLES = {
         n1="", n2="the kernel has no WireGuard"
     ),
     "The database db has not listened since it started.": problem("database-silent", service="db"),
+    "web is down, because the job migrate has failed.": problem("held-by-job", service="web", job="migrate"),
     "The token ci expires in 14 days.": problem("token-expires", name="ci", when="expires in 14 days"),
     "web is published at localhost:8080, on this machine only.": note(),
     "web is published at 10.0.0.1:8080, also from other machines.": note(published_at="10.0.0.1"),

@@ -21,6 +21,7 @@ from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
+from ...state.tables.failed_jobs import find_failed_job
 from ...state.tables.services import Service
 from ...state.tables.versions import earlier_specs, previous_template
 from ...state.values import releases
@@ -130,6 +131,7 @@ def _gather_facts(
         facts["stack_rollback"] = command_line("rollback", "-p", record.stack, cluster=source.cluster)
     if record.spec.depends_on and (state.unmet(name) or state.unmet_for_update(name)):
         facts["is_held"] = True
+        _add_failed_job(facts, source, record)
     if record.spec.is_job and state.has_outdated_runs(name):
         facts["ending_command"] = command_line("service", "restart", name, cluster=source.cluster)
     if record.update is not None and record.replacement.has_canary:
@@ -155,6 +157,16 @@ def _gather_facts(
         nodes = state.node_table()
         facts["engine_hosts"] = sorted({node.host_id for node in nodes.among(nodes.is_present & nodes.is_real)})
     return facts
+
+
+def _add_failed_job(facts: RolloutFacts, source: Source, record: ServiceRecord) -> None:
+    state, table = source.state, source.state.service_table()
+    job = find_failed_job(table.known(record.name), table)
+    if job is None or job.is_looking or not record.replicas:
+        return
+    is_blocked = bool(state.unmet(record.name)) or state.template_to_start(record.name) is None
+    if is_blocked or state.running_count(record.name) >= record.replicas:
+        facts["failed_job"] = job.name
 
 
 def _add_evidence(facts: RolloutFacts, source: Source, record: ServiceRecord, log_index: int) -> None:

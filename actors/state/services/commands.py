@@ -43,12 +43,12 @@ from . import (
     updates,
 )
 from .copy_checks import check_copied_once, check_keeps_copies
-from .cron import replace_run
+from .cron import adopt_newest_version, has_waiting_run, replace_run
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
 from .retries import retry_failures
-from .single_restarts import restart_replica
+from .single_restarts import is_held_by_job, restart_held_replicas, restart_replica
 from .standby_checks import check_standbys
 from .starts.evidence import prepare_deployment
 from .stopping import check_may_start, start_replicas, stop_replicas
@@ -229,6 +229,9 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
         return Outcome(services=True, version=service.version)
     if not service.replicas:
         raise Refused("invalid", f"{command.name} has no replicas; scale it to 1 or more")
+    if command.in_place and is_held_by_job(tables, service):
+        restart_held_replicas(tables, change, service)
+        return Outcome(services=True, version=service.version)
     restart(tables, change, service, in_place=command.in_place and command.slot is None)
     if command.in_place:  # The other kind is a part of `up --force-recreate`.
         running_jobs.interrupt_runs(tables, change, service)
@@ -377,6 +380,7 @@ def set_spec(
         completed = restarts.slots_of(service.restarts, restarts.COMPLETED)
         service.set_restarts(restarts.only(service.restarts, completed))
     remember_image(service, tables.rules)
+    is_run_waiting = has_waiting_run(tables, service)
     if keeps_template:
         service.become(spec, change.index, keeps_template=True, scales=scales)
     elif updates.become(service, spec, change.index, scales=scales, keeps_previous=keeps_previous, image=kept_image):
@@ -384,6 +388,8 @@ def set_spec(
         updates.record_previous(service, tables, *replaced)
     elif not is_scaling:
         updates.go_on(service, change, tables.clock_ms)
+    if is_run_waiting:
+        adopt_newest_version(tables, service)
     if kept_image and not service.next_image:
         service.kept_image = service.next_template, kept_image
     if service.template == service.version:

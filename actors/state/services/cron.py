@@ -12,10 +12,12 @@ import msgspec
 from ..rules import Rules
 from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables, Handlers
+from ..tables.failed_jobs import list_unfinished_jobs
 from ..tables.services import Service
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import CronStatus, Outcome, Refused
+from .dependencies import wait_for_dependencies
 
 DURATIONS_KEPT = 10
 
@@ -99,8 +101,7 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *
         tables.stop_all(change, service)
         left = 0
     if service.template != service.version:
-        service.remember_template()
-        service.template = service.version
+        adopt_newest_version(tables, service)
     service.set_restarts(restarts.not_done(service.restarts) if left else b"")
     service.set_replicas(left + spec.replicas)
     service.cron = msgspec.structs.replace(
@@ -109,6 +110,21 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *
     tables.suspect((service.number,))
     tables.services.settle(service)
     change.emit("cron-run", service=service.name, due_ms=run_ms, replicas=spec.replicas)
+
+
+def adopt_newest_version(tables: ClusterTables, service: Service) -> None:
+    """Give the run that is due the newest spec. Like any new version, it waits for the jobs that it depends on."""
+    service.remember_template()
+    service.template = service.version
+    if tables.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED and list_unfinished_jobs(service, tables.services):
+        wait_for_dependencies(tables.services, service)
+
+
+def has_waiting_run(tables: ClusterTables, service: Service) -> bool:
+    """Check whether a run is due, and still waits for its dependencies."""
+    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or not service.spec.is_cron:
+        return False
+    return bool(service.replicas and service.spec.depends_on) and not service.has_begun
 
 
 def _with_duration(cron: CronStatus, service: Service) -> CronStatus:

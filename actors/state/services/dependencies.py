@@ -9,9 +9,10 @@ from ..rules import Rules
 from ..specs.circles import find_circle
 from ..specs.service import has_docker_networks, wanted_runtime
 from ..tables.cluster_tables import ClusterTables
+from ..tables.failed_jobs import find_failed_job
 from ..tables.pre_start import find_owner, steps_of, stops_for_steps, takes_turns
 from ..tables.services import Service, ServiceTable, has_finished, jobs_under_way
-from ..tables.version_that_ran import BY_STEP
+from ..tables.version_that_ran import BY_STEP, has_older_to_start
 from ..values.task_states import TaskState
 from .running_jobs import list_awaited_runs
 
@@ -29,11 +30,33 @@ def unmet(service: Service, tables: ClusterTables, most: int | None = None) -> t
 
 
 def _list_conditions(service: Service, tables: ClusterTables) -> Iterable[tuple[str, str]]:
-    """List the (service, condition) pairs that a service waits for. Once it has started, it only waits for jobs that
-    run again because their data was restored to an earlier state, and for its turn among `pre_start` steps."""
+    """List the (service, condition) pairs that a service waits for."""
     conditions = service.spec.depends_on.items()
-    if not (service.has_begun and conditions):
+    if not conditions:
         return conditions
+    if service.has_begun:
+        return _list_later_conditions(service, tables)
+    if not _starts_as_before(service, tables):
+        return conditions
+    assert service.previous is not None
+    needed = service.previous[1].depends_on
+    servers = [(name, condition) for name, condition in conditions if name in needed and condition != "completed"]
+    return [*servers, *_list_later_conditions(service, tables)]
+
+
+def _starts_as_before(service: Service, tables: ClusterTables) -> bool:
+    """Check whether a stopped service starts with the version that ran, because its update has come to a halt. While a
+    job is still running, it stays down: the user may have stopped it for that migration."""
+    if service.update is None or not service.update.previous_ran or service.previous is None:
+        return False
+    has_halted = service.is_paused or find_failed_job(service, tables.services) is not None
+    return has_halted and has_older_to_start(tables, service)
+
+
+def _list_later_conditions(service: Service, tables: ClusterTables) -> list[tuple[str, str]]:
+    """List what a service still waits for once it has started: jobs that run again because their data was restored to
+    an earlier state, and its turn among `pre_start` steps."""
+    conditions = service.spec.depends_on.items()
     jobs = [tables.services.find(name) for name, condition in conditions if condition == "completed"]
     awaited = [job.name for job in jobs if job is not None and job.rerun == "begun" and job.replicas]
     if jobs and takes_turns(service, tables.services):

@@ -13,6 +13,7 @@ from ..rules import Rules
 from ..specs.service import ServiceSpec, is_temporary
 from ..specs.volumes import Volume, anonymous_in_slot, has_anonymous_volumes, is_anonymous, slot_with
 from ..tables.cluster_tables import ClusterTables
+from ..tables.failed_jobs import has_failed
 from ..tables.services import Service, with_count_of
 from ..tables.versions import pinned_image
 from ..tables.volume_places import anonymous_places
@@ -23,7 +24,6 @@ from . import served
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
 from .stopping import stop_replicas
-from .updates import has_failed
 from .volume_sharing import declare_volumes, volumes_from_before_checks, withdrawn_volumes
 
 KEPT_MS = KEPT_DAYS * 86_400_000

@@ -1,10 +1,13 @@
-"""Replaces one replica of a service. Its siblings keep running, and the service keeps its version."""
+"""Restarts replicas without an update, so that the service keeps its version: a single replica, or those of a service
+whose update waits for a job."""
 
 from __future__ import annotations
 
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service
+from ..tables.services import Service, jobs_under_way
+from ..tables.version_that_ran import has_older_to_start
+from ..tables.versions import is_unproven
 from ..values.changes import Change
 from ..values.records import Refused
 from .like_compose import number_replica, set_stopped
@@ -12,17 +15,33 @@ from .like_compose import number_replica, set_stopped
 
 def restart_replica(tables: ClusterTables, change: Change, service: Service, number: int) -> None:
     """Stop the replica with this number in its name, and have a new one started in its slot. Raises Refused."""
-    _check_service(service)
-    slot = _find_slot(tables, service, number)
-    tables.stop_or_lose(change, tables.replicas_of(service).in_slots([slot]))
+    _check_service(tables, service)
+    _restart_slots(tables, change, service, [_find_slot(tables, service, number)])
+
+
+def is_held_by_job(tables: ClusterTables, service: Service) -> bool:
+    """Check whether the previous version runs until a job has completed. Another update would restart nothing."""
+    is_waiting = bool(jobs_under_way(service, tables.services)) and is_unproven(service)
+    return is_waiting and not service.spec.standbys and has_older_to_start(tables, service)
+
+
+def restart_held_replicas(tables: ClusterTables, change: Change, service: Service) -> None:
+    """Restart all replicas at once, with the version that ran."""
+    slots = {*tables.replicas_of(service).slots.tolist(), *service.stopped_slots}
+    _restart_slots(tables, change, service, sorted(slots))
+
+
+def _restart_slots(tables: ClusterTables, change: Change, service: Service, slots: list[int]) -> None:
+    tables.stop_or_lose(change, tables.replicas_of(service).in_slots(slots))
     # Like an interruption, this is no crash. It also keeps the slot, and so the name and the data.
-    service.set_restarts(restarts.interrupted(service.restarts, [slot], tables.clock_ms))
-    set_stopped(tables, change, service, slot, is_stopped=False)
+    service.set_restarts(restarts.interrupted(service.restarts, slots, tables.clock_ms))
+    for slot in slots:
+        set_stopped(tables, change, service, slot, is_stopped=False)
     tables.suspect((service.number,))
     tables.services.settle(service)
 
 
-def _check_service(service: Service) -> None:
+def _check_service(tables: ClusterTables, service: Service) -> None:
     name, spec = service.name, service.spec
     if service.is_stopped:
         raise Refused("invalid", f"{name} is stopped; start it first")
@@ -30,7 +49,7 @@ def _check_service(service: Service) -> None:
         raise Refused("invalid", f"the replicas of {name} have to restart in order; restart the whole service")
     if spec.is_job:
         raise Refused("invalid", f"{name} is a job, whose replicas run together; restart the whole service")
-    if service.update is not None and service.update.is_active:
+    if service.update is not None and service.update.is_active and not is_held_by_job(tables, service):
         raise Refused("invalid", f"{name} is being updated, which replaces its replicas; wait until that has ended")
 
 

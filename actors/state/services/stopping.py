@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import msgspec
 
+from ..rules import Rules
 from ..tables.cluster_tables import ClusterTables
+from ..tables.failed_jobs import has_failed
 from ..tables.services import Service, desired
 from ..values.changes import Change
 from ..values.records import Refused
+from . import updates
 from .like_compose import forget_stops
 from .served import remember_if_served
 
@@ -34,6 +37,8 @@ def start_replicas(tables: ClusterTables, change: Change, service: Service) -> b
         return False
     service.is_stopped = service.has_begun = False
     _set_replicas(tables, change, service, desired(service.spec, None, 0, scales=True))
+    if service.spec.is_job and has_failed(service) and tables.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED:
+        updates.go_on(service, change, tables.clock_ms)
     return True
 
 

@@ -18,6 +18,7 @@ from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.replacements import CAUTIOUS, Order, Replacement
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
+from ..tables.failed_jobs import has_failed, list_unfinished_jobs
 from ..tables.services import Service, UpdateStatus, is_completed, with_count_of
 from ..tables.tasks import Tasks
 from ..tables.versions import is_unproven, pinned_image, remember_image
@@ -284,11 +285,6 @@ def stays_previous(tables: ClusterTables, service: Service) -> bool:
     return has_crashed or bool(tables.replicas_of(service).of_version(service.previous[0]).running())
 
 
-def has_failed(service: Service) -> bool:
-    """Whether the service's update is paused because of failures. A rollback never returns to such a version."""
-    return service.is_paused and service.update is not None and service.update.failures > 0
-
-
 def _is_on_trial(service: Service) -> bool:
     """Whether the service's version is replacing one that served, and has not proved itself yet. Until it has, its
     replicas must not exit, and no rollback returns to it."""
@@ -316,7 +312,16 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
         return False
     if len(placed.of_version(service.template).running()) < len(placed):
         return False
+    if not placed and _still_needs_jobs(service, tables):
+        return False
     return now_ms >= placed.last_change_ms(since_ms) + monitor_ms
+
+
+def _still_needs_jobs(service: Service, tables: ClusterTables) -> bool:
+    """Check whether the next replica would start without its migration if the update ended now."""
+    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or _is_rolled_back(service.update):
+        return False
+    return bool(list_unfinished_jobs(service, tables.services))
 
 
 def monitored_ms(policy: UpdatePolicy) -> float:

@@ -70,7 +70,7 @@ def count_returning(tables: ClusterTables, service: Service) -> int:
     ends = exit_history.rows_of(service.history)
     recent_ends = ends[ends[:, exit_history.AT] >= update.started_ms]
     old_ends = (recent_ends[:, exit_history.VERSION] == previous).sum()
-    return missing if old_ends <= MAX_RETURNS * missing else 0
+    return missing if old_ends <= MAX_RETURNS * wanted else 0
 
 
 def choose_version(tables: ClusterTables, service: Service) -> int | None:

@@ -13,7 +13,7 @@ class OperatorChange:
     """A change that Raftyard has accepted."""
 
     verb: str
-    """`deploy`, `update`, `rollback`, `scale`, `stop`, `start`, `restart`, `remove`, `down` or `restore`."""
+    """`deploy`, `update`, `rollback`, `scale`, `stop`, `start`, `restart`, `cycle`, `remove`, `down` or `restore`."""
     began_s: float
     subjects: tuple[str, ...] = ()
     """The services that the operator has named. Empty for a whole stack."""

@@ -34,6 +34,8 @@ OPTIONS = {
 """The share of the histories that begin with each option."""
 ROLLBACK_ON_FAILURE_SHARE = 0.3
 """The share of the operators whose `up` has `--rollback-on-failure`."""
+CYCLE_SHARE = 0.5
+"""The share of the operators who turn their site off and on again after a failed migration."""
 _FLAWS = {
     "site": ("crashes", "crashes", "exits before it listens", "hangs", "cannot start", "missing", "errors", "slow"),
     "worker": ("crashes", "cannot start", "missing"),
@@ -85,6 +87,9 @@ def draw_history(seed: int) -> OperatorHistory:
         steps.append(author.draw_step(steps[-1]))
     if chance.random() < ROLLBACK_ON_FAILURE_SHARE:
         options += ("rollback on failure",)
+    failures = [number for number, step in enumerate(steps) if ("build", "migration", "crashes") in step.edits]
+    if failures and steps[failures[-1]].next_after_s is None and chance.random() < CYCLE_SHARE:
+        steps.insert(failures[-1] + 1, Step("cycle_site", (chance.choice(["stop", "scale"]),)))
     return OperatorHistory(seed, options, tuple(steps))
 
 

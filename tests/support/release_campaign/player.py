@@ -183,6 +183,23 @@ class OperatorPlayer:
     def restart(self, role: str) -> None:
         self._command("restart", role, r.RestartService)
 
+    def cycle_site(self, method: str) -> None:
+        """Turn a site that serves off for a while, and on again."""
+        world, service = self.world, self._find_service("site")
+        if world.why_visitors_fail() or {site.service for site in world.list_visited()} != {service}:
+            return
+        off, on = r.StopService(service=service), r.StartService(service=service)
+        if method == "scale":
+            replicas = world.ask(r.DescribeService(service=service))["replicas"]
+            off = r.ChangeService(service=service, body={"replicas": 0}, is_patch=True)
+            on = r.ChangeService(service=service, body={"replicas": replicas}, is_patch=True)
+        change = OperatorChange("cycle", world.now_s, (service,))
+        self._tell(change)
+        world.ask(off)
+        world.wait(8)
+        change.answer = world.ask(on)
+        self._awaited.append(change)
+
     def remove(self, role: str) -> None:
         self._command("remove", role, r.RemoveService)
 

@@ -71,3 +71,13 @@ def test_an_old_version_that_keeps_crashing_is_left_to_the_update():
             crash_old_replicas(shop)
         assert shop.started.count(("web", 1)) == 1 + MAX_RETURNS
         assert shop.follow(changed)["state"] == "succeeded"
+
+
+def test_replicas_that_crash_in_turn_do_not_use_up_each_others_returns():
+    with released_shop(replicas=2) as shop:
+        shop.release(1)
+        begin_slow_release(shop)
+        for _ in range(MAX_RETURNS + 1):
+            shop.hosts[0].engine.signal_replica(shop.sim.now_ns, list_web(shop, 1)[0].id, is_kill=True)
+            shop.wait(3)
+        assert len(list_web(shop, 1)) == 2

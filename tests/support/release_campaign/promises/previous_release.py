@@ -30,8 +30,11 @@ class PreviousReleaseServes(PromiseChecker):
         self._stores: dict[str, list[str]] = {}
         """By site: the services that it needed before the release."""
         self._exempted: set[str] = set()
+        self._cycled: set[str] = set()
+        """The images that visitors got before the site was turned off and on, if that is the last change."""
 
     def note_change(self, change: OperatorChange) -> None:
+        self._cycled = self._list_visited_images() if change.verb == "cycle" else set()
         if change.verb == "down":
             self._ending = {container.key for container in self.world.containers}
         if change.verb in ("deploy", "update"):
@@ -84,7 +87,12 @@ class PreviousReleaseServes(PromiseChecker):
             return f"{lost[0]} served before the failed release, and does not any more"
         if self._for_visitors and (reason := self.world.why_visitors_fail()):
             return f"visitors were served before the failed release, but now {reason}"
+        if self._cycled and not self._cycled & self._list_visited_images():
+            return "the site was turned off and on, and has not returned with the version that served"
         return ""
+
+    def _list_visited_images(self) -> set[str]:
+        return {site.program.image for site in self.world.list_visited()}
 
     def _list_stranded_sites(self) -> set[str]:
         """List the sites that answer, and whose previous version would only have errors, because it lacks a store that

@@ -1,0 +1,31 @@
+"""Finds the failed job that keeps a service from finishing its update."""
+
+from __future__ import annotations
+
+from .services import Service, ServiceTable, has_finished
+
+
+def find_failed_job(service: Service, services: ServiceTable) -> Service | None:
+    """Find a failed job that the service's update waits for, directly or through other jobs."""
+    if service.update is None or service.update.state != "updating":
+        return None
+    seen, waiting = {service.name}, [service]
+    while waiting:
+        for job in list_unfinished_jobs(waiting.pop(), services):
+            if job.done > job.completed or has_failed(job):
+                return job
+            if job.name not in seen:
+                seen.add(job.name)
+                waiting.append(job)
+    return None
+
+
+def list_unfinished_jobs(service: Service, services: ServiceTable) -> list[Service]:
+    """List the dependencies of a service that have yet to complete. A job without replicas in its spec never runs."""
+    jobs = [services.find(name) for name, condition in service.spec.depends_on.items() if condition == "completed"]
+    return [job for job in jobs if job is not None and job.spec.replicas and not has_finished(job)]
+
+
+def has_failed(service: Service) -> bool:
+    """Whether the service's update is paused because of failures. A rollback never returns to such a version."""
+    return service.is_paused and service.update is not None and service.update.failures > 0

@@ -1,0 +1,104 @@
+"""After a failed migration, stopping, scaling and restarting keep the version that ran, and never skip the job."""
+
+import pytest
+from released_shop import released_shop
+
+from raftyard.actors import requests as r
+
+pytestmark = pytest.mark.slow
+
+WEB, JOB = "shop_web", "shop_migrate"
+
+
+def scale(service, replicas):
+    return r.ChangeService(service=service, body={"replicas": replicas}, is_patch=True)
+
+
+CHORES = {
+    "stop": ([r.StopService(service=WEB)], [r.StartService(service=WEB)]),
+    "stop all": (
+        [r.StopService(service=WEB), r.StopService(service=JOB)],
+        [r.StartService(service=JOB), r.StartService(service=WEB)],
+    ),
+    "scale": ([scale(WEB, 0)], [scale(WEB, 2)]),
+    "restart": ([], [r.RestartService(service=WEB)]),
+    "restart each": ([], [r.RestartService(service=WEB, slot=slot) for slot in (1, 2)]),
+}
+
+
+def send(shop, request):
+    return shop.follow(shop.sim.ask(request, "a chore"))
+
+
+@pytest.mark.parametrize("chore", CHORES)
+def test_the_previous_version_returns_until_the_job_is_fixed(chore):
+    stops, starts = CHORES[chore]
+    with released_shop(replicas=2) as shop:
+        shop.release(1)
+        shop.release(2, "migration")
+        first_task = shop.next_task()
+        for request in stops:
+            assert send(shop, request)["state"] == ("succeeded" if request.service == WEB else "failed")
+        shop.wait(5)
+        verdicts = [send(shop, request) for request in starts]
+        assert f"is running, but with its previous version, because the job {JOB}" in verdicts[-1]["message"]
+        started = [start for start in shop.started_since(first_task) if start != ("migrate", 2)]
+        assert started == [("web", 1)] * 2
+        assert shop.hosts_serving(1)
+        assert shop.release(3)["state"] == "succeeded"
+        assert shop.running("web") == {3}
+
+
+def test_scaling_a_failed_job_does_not_run_its_previous_version():
+    with released_shop() as shop:
+        shop.release(1)
+        shop.release(2, "migration")
+        for replicas in (0, 1):
+            shop.sim.ask(scale(JOB, replicas), "scale")
+            shop.wait(6)
+        assert shop.migrations.count(1) == 1
+        assert shop.running("web") == {1}
+
+
+def test_a_job_that_succeeds_after_a_stop_completes_the_release():
+    with released_shop() as shop:
+        shop.release(1)
+        services = shop.services(2) | {"worker": shop.services(1)["worker"]}
+        shop.crashes_on = {shop.hosts[0].id: "the database is away"}
+        assert shop.follow(shop.deploy(services))["state"] == "failed"
+        shop.crashes_on = {}
+        send(shop, r.StopService(service=JOB))
+        assert send(shop, r.StartService(service=JOB))["state"] == "succeeded"
+        shop.wait(10)
+        assert shop.running("web") == {2}
+        assert not shop.problems()
+
+
+def test_a_service_that_was_stopped_for_its_migration_stays_down_and_the_status_says_so():
+    with released_shop() as shop:
+        shop.release(1)
+        send(shop, r.StopService(service=WEB))
+        shop.release(2, "migration")
+        shop.wait(5)
+        assert shop.started.count(("web", 1)) == 1
+        assert not shop.running("web")
+        assert shop.problems()[0]["sentence"] == f"{WEB} is down, because the job {JOB} has failed."
+        assert shop.roll_back()["state"] == "succeeded"
+        assert shop.running("web") == {1}
+
+
+def test_a_scheduled_run_waits_for_the_migration_of_its_version():
+    def release(number, flaw=""):
+        services = shop.services(number, flaw)
+        schedule = {"mode": "cron", "schedule": "0 3 1 6 *", "simulate": {"run_s": 1}}
+        report = {"image": f"shop:{number}", "depends_on": services["web"]["depends_on"], "x-raftyard": schedule}
+        shop.follow(shop.deploy(services | {"report": report}))
+        shop.wait(4)
+
+    with released_shop() as shop:
+        for number, flaw in [(1, ""), (2, "migration")]:
+            release(number, flaw)
+            shop.sim.ask(r.RunService(service="shop_report"), "run")
+            shop.wait(4)
+        release(3)
+        assert [number for service, number in shop.started if service == "report"] == [1, 3]
