@@ -72,6 +72,12 @@ REVERTED_FIXES: dict[str, Mutant] = {
     "leaves the site down when it crashes after a failed migration": (
         "is_decided_here", "if service.update is None or", "if True or", found_in(640),
     ),
+    "completes a held update while its service has no replicas": (
+        "_still_needs_jobs", "if tables.rules <", "if True or tables.rules <", found_in(29, 35),
+    ),
+    "keeps a stopped site waiting for the migration that has failed": (
+        "_starts_as_before", "if service.update is None or", "if True or", found_in(29, 35, 55, 94, 123),
+    ),
     "removes what the old version needs before the release has worked": (
         "choose_leavers", "if not omitted:", "if True:", found_in(965),
     ),
