@@ -12,6 +12,7 @@ from raftyard.actors.problems.engines import EngineHealth, engine_problems
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.tables.exit_history import MemoryKill
 from raftyard.actors.state.values import commands as c
+from raftyard.actors.state.values.records import Template
 
 
 def test_a_snapshot_of_version_0_7_has_its_cron_durations_and_memory_kills():
@@ -22,6 +23,23 @@ def test_a_snapshot_of_version_0_7_has_its_cron_durations_and_memory_kills():
     kills = state.service_table().known("web").memory_kills
     assert (cron.runs, cron.blocked, cron.durations_ms) == (3, 1, (5_508, 5_189))
     assert kills == (MemoryKill(version=1, at_ms=275_572), MemoryKill(version=1, at_ms=295_566))
+
+
+def test_a_snapshot_of_version_0_7_knows_that_a_database_has_listened_before_its_update():
+    state = ClusterState()
+    state.restore(b64decode(Path(__file__).with_name("recorded_database_port.base64").read_text()))
+
+    assert state.template_to_start("shop_db").database_port == "required"
+
+
+def test_a_leader_with_version_0_7_can_require_the_port_of_a_database():
+    sent = b64decode(
+        "3AAbp3Nob3BfZGIAAt4ABKVpbWFnZatwb3N0Z3JlczoxNadjb21tYW5kk6hwb3N0Z3Jlc6ItaKkxMjcuMC4wLjGoc2ltdWxhdGWBp3N0"
+        "YXJ0X3PLQMGUAAAAAACndm9sdW1lc5GBpnRhcmdldLgvdmFyL2xpYi9wb3N0Z3Jlc3FsL2RhdGGgpHNob3CQkMKQwJCDp2lzX2tlcHTD"
+        "qWlzX3NpbmdsZcOoc2libGluZ3ORp3Nob3BfZGKgAMLCkMK3cG9zdGdyZXM6MTVAc2hhMjU2OjAwMGLDwsLCwsKocmVxdWlyZWQ="
+    )
+
+    assert msgspec.msgpack.decode(sent, type=Template).database_port == "required"
 
 
 def test_the_leftovers_that_a_host_with_version_0_7_reports_are_a_problem():
