@@ -31,7 +31,7 @@ from raftyard.actors.runtimes.processes import runtime as processes
 def killed_at(owner, name, when):
     whole = getattr(owner, name)
     def broken(*arguments, **options):
-        if when == "during":  # the engine finishes what a dead client asked for
+        if when == "during":  # the engine finishes or abandons what a dead client asked for
             threading.Thread(target=whole, args=arguments, kwargs=options).start()
             time.sleep(0.05)
         elif when == "after":

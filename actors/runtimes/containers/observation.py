@@ -176,7 +176,10 @@ def progress_since_created(state: Mapping[str, Any], *, could_start: bool) -> Pr
         return Progress("running")
     if has_started(state):
         return Progress("ended", state["ExitCode"])
-    if state.get("Error") or not could_start:
+    error = state.get("Error") or ""
+    # Docker 26 abandons a start whose client has died, unlike 20.10. The program has not run by then.
+    has_failed = bool(error) and "context canceled" not in error
+    if has_failed or not could_start:
         return Progress("ended", state["ExitCode"] or 127)
     return Progress("created", has_run=False)
 

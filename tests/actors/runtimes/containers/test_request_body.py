@@ -293,6 +293,7 @@ NEVER, THEN = "0001-01-01T00:00:00Z", "2026-01-02T03:04:05Z"
         (True, THEN, 0, "", ("running", None, True)),
         (False, THEN, 0, "", ("ended", 0, True)),
         (False, NEVER, 127, "no such command", ("ended", 127, True)),
+        (False, NEVER, 128, "context canceled", ("created", None, False)),
         (False, NEVER, 0, "no such network", ("ended", 127, True)),
     ],
 )
