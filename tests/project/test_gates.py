@@ -133,6 +133,7 @@ def test_the_gate_tests_a_commit_through_its_failures_and_resumes_after_a_fix(tm
     clone = Clone(tmp_path)
     (tmp_path / "code").write_text("fixed")  # The gate does not see this yet.
     assert clone.run_gate("release") == (1, {"beginning", "middle", "wrong", "untidy", "right", "other"})
+    assert "assert 'wrong' == 'fixed'" in (clone.results / "single.failures").read_text()
 
     clone.commit()
     assert clone.run_gate("resume") == (0, {"beginning", "middle", "end", "wrong", "untidy"})

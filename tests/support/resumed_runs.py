@@ -54,6 +54,8 @@ class PassedTests:
         items[:] = [item for item in items if item.nodeid in due]
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.failed and not self._is_worker:
+            self._save_failure(report)
         if self._is_worker or not report.passed:
             return
         if report.when == "call":
@@ -61,6 +63,11 @@ class PassedTests:
         elif report.when == "teardown" and report.nodeid in self._awaiting_teardown:
             with self._file.open("a", encoding="utf-8") as file:
                 file.write(f"{report.nodeid}\n")
+
+    def _save_failure(self, report: pytest.TestReport) -> None:
+        """pytest only explains failures at its end, which may be an hour away, or never come."""
+        with self._file.with_suffix(".failures").open("a", encoding="utf-8") as file:
+            file.write(f"== {report.nodeid} ({report.when})\n{report.longreprtext}\n\n")
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         if self._earlier and session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
