@@ -295,7 +295,7 @@ def _list_handovers(source: Source) -> Iterator[Release]:
                 "age_s": (source.now_ms - departure.since_ms) / 1_000,
                 "now_ms": source.now_ms,
                 "held_until_ms": departure.held_until_ms,
-                "has_check": _has_health_check(heir.spec),
+                "has_check": heir.spec.has_health_check,
                 "predecessor": (leaver.name, leaver.data_number),
             }
 
@@ -305,10 +305,6 @@ def _is_judged_as_heir(service: Service) -> bool:
     version was running, it is judged by its update instead, and can be rolled back."""
     has_way_back = service.update is not None and service.update.previous_ran
     return not has_way_back and is_judged(service.spec.update.max_failure_ratio)
-
-
-def _has_health_check(spec: ServiceSpec) -> bool:
-    return spec.healthcheck is not None and not spec.healthcheck.disable
 
 
 def _list_updates(source: Source) -> list[Release]:
@@ -322,7 +318,7 @@ def _list_updates(source: Source) -> list[Release]:
             "age_s": 0.0 if update.monitors_again else (source.now_ms - update.started_ms) / 1_000,
             "now_ms": source.now_ms,
             "held_until_ms": update.held_until_ms,
-            "has_check": _has_health_check(service.spec),
+            "has_check": service.spec.has_health_check,
         }
         for service in source.state.service_table().unsettled()
         if (update := service.update) is not None and service.previous is not None

@@ -1,9 +1,9 @@
 """Lets a new version finish its start after it has failed its release, because it may be migrating a database.
 
 The failure is reported as usual, and the leader forgets the task, so the replica gets no clients. This part only delays
-its stop: until it is ready, for at most `MAX_FINISH_S`, and only while an older version serves beside it. The next
-deployment ends it, so that a fix never waits. An automatic restart waits for it instead, so that two attempts never
-overlap on one host. See `docs/decisions/interruptions.md`.
+its stop: until it is ready, for at most `MAX_FINISH_S`, and only while an older version serves beside it, or its own
+automatic restart waits for it. That wait keeps two attempts from overlapping on one host. The next deployment ends it,
+so that a fix never waits. See `docs/decisions/interruptions.md`.
 """
 
 from __future__ import annotations

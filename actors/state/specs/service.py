@@ -422,6 +422,11 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     def is_job(self) -> bool:
         return self.mode in ("replicated-job", "global-job", "cron")
 
+    @property
+    def has_health_check(self) -> bool:
+        """Whether the spec has a check. An image can have one, too."""
+        return self.healthcheck is not None and not self.healthcheck.disable
+
     def starts_first(self, policy: UpdatePolicy) -> bool:
         """Whether new replicas start before old ones stop. Never for jobs, whose `max_concurrent` limits the running
         replicas, nor for global services, which have one per node."""

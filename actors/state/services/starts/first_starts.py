@@ -37,8 +37,7 @@ def is_database_silent(tables: ClusterTables, service: Service, now_ms: int) -> 
     age_ms = _measure_first_start_ms(tables, service, now_ms)
     if age_ms is None or age_ms < SILENT_MS:
         return False
-    check = service.spec.healthcheck
-    return _has_own_address(service) and (check is None or check.disable)
+    return _has_own_address(service) and not service.spec.has_health_check
 
 
 def _measure_first_start_ms(tables: ClusterTables, service: Service, now_ms: int) -> int | None:

@@ -126,8 +126,7 @@ def is_lasting_database(spec: ServiceSpec) -> bool:
     for a while, or be built from a database's image, but must not be repeated."""
     if not is_database_server(spec):
         return False
-    has_check = spec.healthcheck is not None and not spec.healthcheck.disable
-    if spec.ports or spec.expose or has_check:
+    if spec.ports or spec.expose or spec.has_health_check:
         return True
     words = _split_own_command(spec)
     return not depends_on_image_command(spec) and {"&", "pg_ctl", "--single", "--repair"}.isdisjoint(words)
