@@ -92,8 +92,8 @@ class ServiceFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Whether new replicas start beside old ones, although the user has not asked for that."""
     is_job: bool = False
     """Whether its replicas are meant to end."""
-    stack_of_step: str = ""
-    """Its stack, if it is a `pre_start` step, which is only rolled back together with its service."""
+    stack_of_migration: str = ""
+    """Its stack, if it is a job that others wait for. They have to be rolled back together."""
     has_failed_in_rollback: bool = False
     has_clients: bool = False
     """Whether it has published ports or domains."""
@@ -168,8 +168,8 @@ def _update(service: ServiceFacts) -> Found:
     version = f"release {service.release}" if service.release else f"version {service.version}"
     found = problem(kind, service=service.name, version=version, reason=reason) | _output(service.exit)
     found["failure"] = _summarize_failure(service)
-    if service.stack_of_step and kind == "update-failed":
-        found["command"] = f"raftyard rollback -p {quote(service.stack_of_step)}"
+    if service.stack_of_migration and kind == "update-failed":
+        found["command"] = f"raftyard rollback -p {quote(service.stack_of_migration)}"
     return found if service.previous_ran else found | {"command": INSPECT.format(service=quote(service.name))}
 
 
@@ -591,7 +591,6 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         update_message="" if update is None else update.message,
         previous_ran=update is None or update.previous_ran,
         is_job=record.spec.is_job,
-        stack_of_step=record.stack if record.spec.pre_start_of else "",
         has_failed_in_rollback=record.has_failed_in_rollback,
         has_failed_first_start=has_failed_first_start(record),
         has_clients=bool(record.spec.ports or record.spec.domains),
@@ -609,6 +608,9 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         facts = _with_versions(facts, state, record)
     if record.stack and facts.update == "paused":
         facts = msgspec.structs.replace(facts, release=state.release_of(name, record.template))
+        siblings = state.service_table().of_stack(record.stack)
+        if any(other.spec.depends_on.get(name) == "completed" for other in siblings):
+            facts = msgspec.structs.replace(facts, stack_of_migration=record.stack)
     if record.stack and facts.update == "rollback_completed" and (newest := state.newest_release(record.stack)):
         facts = msgspec.structs.replace(facts, is_superseded=newest.origin.index > record.updated_index)
     if record.spec.volumes or record.has_volumes:

@@ -101,7 +101,9 @@ class RolloutFacts(TypedDict):
     is_held: NotRequired[bool]
     """Whether its new replicas wait for another service."""
     failed_job: NotRequired[str]
-    """The failed job that its update waits for, once everything that can start without that job has started."""
+    """The failed job that its new replicas, or its next scheduled runs, wait for."""
+    is_returning: NotRequired[bool]
+    """With `failed_job`: whether missing replicas are starting with the version that ran."""
     ending_command: NotRequired[str]
     """For a job whose new version waits for an earlier run: the command that ends that run."""
     stack_rollback: NotRequired[str]

@@ -16,7 +16,8 @@ def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
     current, is_new = _name_versions([versions["current"]], versions), versions["current"] in versions["new"]
     has_failed = "problem" in verdict and {verdict["cause"], verdict["problem"]["kind"]}.isdisjoint(_NOT_BROKEN)
     if service["mode"] == "cron":
-        return f"runs {current} on schedule"
+        job = facts.get("failed_job")
+        return f"has {current}, and its runs wait for {job}" if job else f"runs {current} on schedule"
     if service["mode"] in JOBS:
         if service["completed"] >= service["replicas"]:
             return f"ran with {current}" + (", and is not undone" if is_new else "")
@@ -32,6 +33,8 @@ def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
         also = f", and also runs {_name_versions(others, versions)}" if others else ""
         return f"is {'broken' if running else 'DOWN'} with {current}{also}"
     runs = f"runs {_name_versions(running, versions)}" if running else "is not running"
+    if not running and facts.get("is_returning"):
+        runs = "is starting with its previous version"
     if verdict["state"] == "in-progress":
         return f"{runs}, and {'waits for another service' if facts.get('is_held') else 'is not ready yet'}"
     if not (running and is_old):

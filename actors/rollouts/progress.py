@@ -109,7 +109,7 @@ def describe_replicas(service: Service) -> str:
         return _describe_members(service["standbys"])
     if service["mode"] == "cron":
         return "runs on schedule"
-    if service["mode"] in JOBS:
+    if service["mode"] in JOBS and wanted:
         return "completed" if service["completed"] >= wanted else f"{service['completed']} of {wanted} completed"
     # With start-first, there can be one more for a moment.
     text = f"{min(running, wanted)} of {wanted} running" if running or not service["completed"] else "completed"

@@ -162,8 +162,10 @@ def _fail_held(verdicts: list[ServiceRollout], services: Mapping[str, RolloutFac
     for verdict in verdicts:
         name = verdict["name"]
         facts = services[name]
-        job = None if facts is None else facts.get("failed_job")
-        if facts is None or job is None or job in services or verdict["state"] != "in-progress":
+        if facts is None or verdict["state"] != "in-progress" or facts.get("is_returning"):
+            continue
+        job = facts.get("failed_job")
+        if job is None or job in services:
             continue
         state = "is running, but with its previous version" if facts["service"]["running"] else "is not running"
         problem = _describe_failure("job-failed", name, f"{name} {state}, because the job {job} has failed.")

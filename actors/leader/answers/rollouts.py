@@ -131,6 +131,7 @@ def _gather_facts(
         facts["stack_rollback"] = command_line("rollback", "-p", record.stack, cluster=source.cluster)
     if record.spec.depends_on and (state.unmet(name) or state.unmet_for_update(name)):
         facts["is_held"] = True
+    if facts.get("is_held") or (record.spec.is_cron and record.template != record.version):
         _add_failed_job(facts, source, record)
     if record.spec.is_job and state.has_outdated_runs(name):
         facts["ending_command"] = command_line("service", "restart", name, cluster=source.cluster)
@@ -162,11 +163,12 @@ def _gather_facts(
 def _add_failed_job(facts: RolloutFacts, source: Source, record: ServiceRecord) -> None:
     state, table = source.state, source.state.service_table()
     job = find_failed_job(table.known(record.name), table)
-    if job is None or job.is_looking or not record.replicas:
+    if job is None or job.is_looking or record.is_stopped or not record.spec.replicas:
         return
+    facts["failed_job"] = job.name
     is_blocked = bool(state.unmet(record.name)) or state.template_to_start(record.name) is None
-    if is_blocked or state.running_count(record.name) >= record.replicas:
-        facts["failed_job"] = job.name
+    if not is_blocked and state.running_count(record.name) < record.replicas:
+        facts["is_returning"] = True
 
 
 def _add_evidence(facts: RolloutFacts, source: Source, record: ServiceRecord, log_index: int) -> None:

@@ -51,7 +51,7 @@ from .retries import retry_failures
 from .single_restarts import is_held_by_job, restart_held_replicas, restart_replica
 from .standby_checks import check_standbys
 from .starts.evidence import prepare_deployment
-from .stopping import check_may_start, start_replicas, stop_replicas
+from .stopping import check_may_start, start_on_request, start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
 
 TEMPLATES_UNUSED = 10
@@ -219,7 +219,7 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
         restart_replica(tables, change, service, command.slot)
         return Outcome(services=True, version=service.version)
     check_may_start(service)
-    if start_replicas(tables, change, service):
+    if start_on_request(tables, change, service):
         return Outcome(services=True, version=service.version)
     if simulation.is_kept(tables, service):
         restart(tables, change, service)
@@ -262,7 +262,7 @@ def stop_or_start_service(tables: ClusterTables, change: Change, command: c.Stop
     if isinstance(command, c.StartService):
         check_may_start(service)
     record_outcome(tables, service)
-    switch = stop_replicas if isinstance(command, c.StopService) else start_replicas
+    switch = stop_replicas if isinstance(command, c.StopService) else start_on_request
     stopped_slots = service.stopped_slots
     is_changed = switch(tables, change, service) or stopped_slots != service.stopped_slots
     return Outcome(duplicate=not is_changed, services=is_changed, version=service.version)

@@ -17,7 +17,6 @@ from ..tables.services import Service
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import CronStatus, Outcome, Refused
-from .dependencies import wait_for_dependencies
 
 DURATIONS_KEPT = 10
 
@@ -117,7 +116,7 @@ def adopt_newest_version(tables: ClusterTables, service: Service) -> None:
     service.remember_template()
     service.template = service.version
     if tables.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED and list_unfinished_jobs(service, tables.services):
-        wait_for_dependencies(tables.services, service)
+        service.has_begun = False
 
 
 def has_waiting_run(tables: ClusterTables, service: Service) -> bool:

@@ -1,10 +1,12 @@
 """Restarts replicas without an update, so that the service keeps its version: a single replica, or those of a service
-whose update waits for a job."""
+whose update would wait for a job."""
 
 from __future__ import annotations
 
+from ..rules import Rules
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
+from ..tables.failed_jobs import find_failed_job
 from ..tables.services import Service, jobs_under_way
 from ..tables.version_that_ran import has_older_to_start
 from ..tables.versions import is_unproven
@@ -20,14 +22,19 @@ def restart_replica(tables: ClusterTables, change: Change, service: Service, num
 
 
 def is_held_by_job(tables: ClusterTables, service: Service) -> bool:
-    """Check whether the previous version runs until a job has completed. Another update would restart nothing."""
-    is_waiting = bool(jobs_under_way(service, tables.services)) and is_unproven(service)
-    return is_waiting and not service.spec.standbys and has_older_to_start(tables, service)
+    """Check whether an update would restart nothing, because it would wait for a migration or for a failed job."""
+    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or service.spec.is_job or service.spec.standbys:
+        return False
+    has_failed_job = find_failed_job(service, tables.services) is not None
+    if jobs_under_way(service, tables.services):
+        return (has_failed_job or is_unproven(service)) and has_older_to_start(tables, service)
+    return has_failed_job and not service.is_paused
 
 
 def restart_held_replicas(tables: ClusterTables, change: Change, service: Service) -> None:
     """Restart all replicas at once, with the version that ran."""
-    slots = {*tables.replicas_of(service).slots.tolist(), *service.stopped_slots}
+    idle = restarts.slots_of(service.restarts, *restarts.IDLE).tolist()
+    slots = {*tables.replicas_of(service).slots.tolist(), *idle}
     _restart_slots(tables, change, service, sorted(slots))
 
 

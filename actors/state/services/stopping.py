@@ -6,8 +6,9 @@ import msgspec
 
 from ..rules import Rules
 from ..tables.cluster_tables import ClusterTables
-from ..tables.failed_jobs import has_failed
+from ..tables.failed_jobs import find_failed_job, has_failed
 from ..tables.services import Service, desired
+from ..tables.versions import is_unproven
 from ..values.changes import Change
 from ..values.records import Refused
 from . import updates
@@ -39,6 +40,20 @@ def start_replicas(tables: ClusterTables, change: Change, service: Service) -> b
     _set_replicas(tables, change, service, desired(service.spec, None, 0, scales=True))
     if service.spec.is_job and has_failed(service) and tables.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED:
         updates.go_on(service, change, tables.clock_ms)
+    return True
+
+
+def start_on_request(tables: ClusterTables, change: Change, service: Service) -> bool:
+    """Like `start_replicas`, but a version that has served does not wait for a job that has failed since. A deployment
+    does wait, because the user may have stopped the service for that job."""
+    is_started = start_replicas(tables, change, service)
+    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or service.has_begun or service.spec.is_job:
+        return is_started
+    is_updating = service.update is not None and service.update.completed_ms is None
+    if is_updating or is_unproven(service) or find_failed_job(service, tables.services) is None:
+        return is_started
+    service.has_begun = True
+    tables.suspect((service.number,))
     return True
 
 

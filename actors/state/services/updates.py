@@ -318,10 +318,12 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
 
 
 def _still_needs_jobs(service: Service, tables: ClusterTables) -> bool:
-    """Check whether the next replica would start without its migration if the update ended now."""
+    """Check whether the next replica would start without its migration if the update ended now. If a file gives
+    neither of them replicas, its release must still end."""
     if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or _is_rolled_back(service.update):
         return False
-    return bool(list_unfinished_jobs(service, tables.services))
+    jobs = list_unfinished_jobs(service, tables.services)
+    return any(service.spec.replicas or job.spec.replicas or has_failed(job) for job in jobs)
 
 
 def monitored_ms(policy: UpdatePolicy) -> float:

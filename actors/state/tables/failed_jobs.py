@@ -1,4 +1,4 @@
-"""Finds the failed job that keeps a service from finishing its update."""
+"""Finds the failed job that keeps a service from starting, or from finishing its update."""
 
 from __future__ import annotations
 
@@ -6,9 +6,7 @@ from .services import Service, ServiceTable, has_finished
 
 
 def find_failed_job(service: Service, services: ServiceTable) -> Service | None:
-    """Find a failed job that the service's update waits for, directly or through other jobs."""
-    if service.update is None or service.update.state != "updating":
-        return None
+    """Find a failed job that the service depends on, directly or through other jobs."""
     seen, waiting = {service.name}, [service]
     while waiting:
         for job in list_unfinished_jobs(waiting.pop(), services):
@@ -21,9 +19,9 @@ def find_failed_job(service: Service, services: ServiceTable) -> Service | None:
 
 
 def list_unfinished_jobs(service: Service, services: ServiceTable) -> list[Service]:
-    """List the dependencies of a service that have yet to complete. A job without replicas in its spec never runs."""
+    """List the dependencies of a service that have yet to complete."""
     jobs = [services.find(name) for name, condition in service.spec.depends_on.items() if condition == "completed"]
-    return [job for job in jobs if job is not None and job.spec.replicas and not has_finished(job)]
+    return [job for job in jobs if job is not None and not has_finished(job)]
 
 
 def has_failed(service: Service) -> bool:

@@ -20,6 +20,7 @@ CHORES = {
         [r.StopService(service=WEB), r.StopService(service=JOB)],
         [r.StartService(service=JOB), r.StartService(service=WEB)],
     ),
+    "stop without job": ([scale(JOB, 0), r.StopService(service=WEB)], [r.StartService(service=WEB)]),
     "scale": ([scale(WEB, 0)], [scale(WEB, 2)]),
     "restart": ([], [r.RestartService(service=WEB)]),
     "restart each": ([], [r.RestartService(service=WEB, slot=slot) for slot in (1, 2)]),
@@ -45,8 +46,42 @@ def test_the_previous_version_returns_until_the_job_is_fixed(chore):
         started = [start for start in shop.started_since(first_task) if start != ("migrate", 2)]
         assert started == [("web", 1)] * 2
         assert shop.hosts_serving(1)
+        send(shop, scale(JOB, 1))
         assert shop.release(3)["state"] == "succeeded"
         assert shop.running("web") == {3}
+
+
+@pytest.mark.parametrize("chore", CHORES)
+def test_an_unchanged_service_does_not_wait_for_the_failed_job(chore):
+    stops, starts = CHORES[chore]
+    with released_shop(replicas=2) as shop:
+        shop.release(1)
+        shop.follow(shop.deploy(shop.services(2, "migration") | {"web": shop.services(1)["web"]}))
+        first_task = shop.next_task()
+        verdicts = [send(shop, request) for request in (*stops, *starts)]
+        assert verdicts[-1]["state"] == "succeeded"
+        assert shop.started_since(first_task).count(("web", 1)) == 2
+        assert [problem["command"] for problem in shop.problems()] == ["raftyard rollback -p shop"]
+
+
+def test_a_service_that_has_never_served_does_not_start_without_its_job():
+    with released_shop() as shop:
+        shop.release(1, "migration")
+        send(shop, r.StopService(service=WEB))
+        assert f"is not running, because the job {JOB}" in send(shop, r.StartService(service=WEB))["message"]
+        shop.wait(3)
+        assert not shop.running("web")
+
+
+def test_a_repeated_deployment_says_that_the_previous_version_is_starting():
+    with released_shop() as shop:
+        services = shop.services(1)
+        services["web"]["x-raftyard"]["simulate"]["start_s"] = 5
+        shop.follow(shop.deploy(services))
+        shop.release(2, "migration")
+        send(shop, r.StopService(service=WEB))
+        outcomes = {service["name"]: service["outcome"] for service in shop.release(2, "migration")["services"]}
+        assert outcomes[WEB].startswith("is starting with its previous version")
 
 
 def test_scaling_a_failed_job_does_not_run_its_previous_version():
@@ -87,12 +122,17 @@ def test_a_service_that_was_stopped_for_its_migration_stays_down_and_the_status_
         assert shop.running("web") == {1}
 
 
-def test_a_scheduled_run_waits_for_the_migration_of_its_version():
+@pytest.mark.parametrize("is_job_stopped", [False, True])
+def test_a_scheduled_run_waits_for_the_migration_of_its_version(is_job_stopped):
     def release(number, flaw=""):
         services = shop.services(number, flaw)
         schedule = {"mode": "cron", "schedule": "0 3 1 6 *", "simulate": {"run_s": 1}}
         report = {"image": f"shop:{number}", "depends_on": services["web"]["depends_on"], "x-raftyard": schedule}
-        shop.follow(shop.deploy(services | {"report": report}))
+        verdict = shop.follow(shop.deploy(services | {"report": report}))
+        if flaw:
+            assert f"has release 2, and its runs wait for {JOB}" in [each["outcome"] for each in verdict["services"]]
+        if flaw and is_job_stopped:
+            send(shop, r.StopService(service=JOB))
         shop.wait(4)
 
     with released_shop() as shop:
