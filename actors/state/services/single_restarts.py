@@ -1,12 +1,11 @@
 """Restarts replicas without an update, so that the service keeps its version: a single replica, or those of a service
-whose update would wait for a job."""
+whose update waits for a job."""
 
 from __future__ import annotations
 
-from ..rules import Rules
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
-from ..tables.failed_jobs import find_failed_job
+from ..tables.pre_start import steps_of
 from ..tables.services import Service, jobs_under_way
 from ..tables.version_that_ran import has_older_to_start
 from ..tables.versions import is_unproven
@@ -22,13 +21,11 @@ def restart_replica(tables: ClusterTables, change: Change, service: Service, num
 
 
 def is_held_by_job(tables: ClusterTables, service: Service) -> bool:
-    """Check whether an update would restart nothing, because it would wait for a migration or for a failed job."""
-    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or service.spec.is_job or service.spec.standbys:
+    """Check whether the previous version runs until a job has completed. Another update would restart nothing."""
+    if service.spec.standbys or not jobs_under_way(service, tables.services):
         return False
-    has_failed_job = find_failed_job(service, tables.services) is not None
-    if jobs_under_way(service, tables.services):
-        return (has_failed_job or is_unproven(service)) and has_older_to_start(tables, service)
-    return has_failed_job and not service.is_paused
+    needs_job = is_unproven(service) or bool(steps_of(service, tables.services))
+    return needs_job and has_older_to_start(tables, service)
 
 
 def restart_held_replicas(tables: ClusterTables, change: Change, service: Service) -> None:

@@ -6,9 +6,8 @@ import msgspec
 
 from ..rules import Rules
 from ..tables.cluster_tables import ClusterTables
-from ..tables.failed_jobs import find_failed_job, has_failed
+from ..tables.failed_jobs import has_failed
 from ..tables.services import Service, desired
-from ..tables.versions import is_unproven
 from ..values.changes import Change
 from ..values.records import Refused
 from . import updates
@@ -47,12 +46,9 @@ def start_on_request(tables: ClusterTables, change: Change, service: Service) ->
     """Like `start_replicas`, but a version that has served does not wait for a job that has failed since. A deployment
     does wait, because the user may have stopped the service for that job."""
     is_started = start_replicas(tables, change, service)
-    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or service.has_begun or service.spec.is_job:
+    if service.has_begun or not updates.may_skip_jobs(tables, service):
         return is_started
-    is_updating = service.update is not None and service.update.completed_ms is None
-    if is_updating or is_unproven(service) or find_failed_job(service, tables.services) is None:
-        return is_started
-    service.has_begun = True
+    updates.skip_jobs(service)
     tables.suspect((service.number,))
     return True
 

@@ -18,8 +18,9 @@ from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.replacements import CAUTIOUS, Order, Replacement
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
-from ..tables.failed_jobs import has_failed, list_unfinished_jobs
-from ..tables.services import Service, UpdateStatus, is_completed, with_count_of
+from ..tables.failed_jobs import find_failed_job, has_failed, list_unfinished_jobs
+from ..tables.pre_start import steps_of
+from ..tables.services import Service, UpdateStatus, is_completed, jobs_under_way, with_count_of
 from ..tables.tasks import Tasks
 from ..tables.versions import is_unproven, pinned_image, remember_image
 from ..values.changes import Change
@@ -265,6 +266,21 @@ def renew(service: Service, change: Change, tables: ClusterTables, image: str = 
     record_previous(service, tables, before[0], completed)
 
 
+def may_skip_jobs(tables: ClusterTables, service: Service) -> bool:
+    """Check whether a user can start or restart a service although its job has failed, because the service's current
+    version has served before that."""
+    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or service.spec.is_job or is_unproven(service):
+        return False
+    return not steps_of(service, tables.services) and find_failed_job(service, tables.services) is not None
+
+
+def skip_jobs(service: Service) -> None:
+    """Let a service start, and its unfinished update continue, without waiting for the jobs that it depends on."""
+    service.has_begun = True
+    if service.update is not None and service.update.is_active:
+        service.update = msgspec.structs.replace(service.update, skips_jobs=True)
+
+
 def stays_previous(tables: ClusterTables, service: Service) -> bool:
     """Check whether `previous` should stay the rollback target of the next update, because the current version has not
     proved itself."""
@@ -320,7 +336,7 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
 def _still_needs_jobs(service: Service, tables: ClusterTables) -> bool:
     """Check whether the next replica would start without its migration if the update ended now. If a file gives
     neither of them replicas, its release must still end."""
-    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or _is_rolled_back(service.update):
+    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or not jobs_under_way(service, tables.services):
         return False
     jobs = list_unfinished_jobs(service, tables.services)
     return any(service.spec.replicas or job.spec.replicas or has_failed(job) for job in jobs)

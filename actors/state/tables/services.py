@@ -738,7 +738,7 @@ class ServiceTable:
 
 def jobs_under_way(service: Service, services: ServiceTable) -> tuple[str, ...]:
     """The jobs whose current run has to finish before new replicas of the service start during an update."""
-    if service.update is None or service.update.state != "updating":
+    if service.update is None or service.update.state != "updating" or service.update.skips_jobs:
         return ()
     jobs = [
         name

@@ -64,6 +64,18 @@ def test_an_unchanged_service_does_not_wait_for_the_failed_job(chore):
         assert [problem["command"] for problem in shop.problems()] == ["raftyard rollback -p shop"]
 
 
+def test_the_restart_of_an_unchanged_worker_keeps_its_container():
+    with released_shop() as shop:
+        services = shop.services(1)
+        services["worker"]["depends_on"] = services["web"]["depends_on"]
+        shop.follow(shop.deploy(services))
+        shop.follow(shop.deploy(services | {"migrate": shop.services(2, "migration")["migrate"]}))
+        [before] = [seen for seen in shop.hosts[0].engine.seen() if seen.service == "shop_worker"]
+        assert send(shop, r.RestartService(service="shop_worker"))["state"] == "succeeded"
+        [after] = [seen for seen in shop.hosts[0].engine.seen() if seen.service == "shop_worker"]
+        assert after.id == before.id and after.key != before.key
+
+
 def test_a_service_that_has_never_served_does_not_start_without_its_job():
     with released_shop() as shop:
         shop.release(1, "migration")
