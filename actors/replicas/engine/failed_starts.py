@@ -2,7 +2,7 @@
 
 The failure is reported as usual, and the leader forgets the task, so the replica gets no clients. This part only delays
 its stop: until it is ready, for at most `MAX_FINISH_S`, and only while an older version serves beside it, or its own
-automatic restart waits for it. That wait keeps two attempts from overlapping on one host. The next deployment ends it,
+automatic restart waits for it. That wait keeps two attempts from overlapping on one host. A newer version ends it,
 so that a fix never waits. See `docs/decisions/interruptions.md`.
 """
 
@@ -26,7 +26,7 @@ MAX_FINISH_S = 600.0
 PORT_CHECK_S = 2.0
 KEEPS_RUNNING = (
     f"in case it is migrating, it gets up to {MAX_FINISH_S / 60:.0f} minutes to finish without clients, "
-    "unless the service is deployed again"
+    "unless a newer version is deployed"
 )
 
 
