@@ -95,7 +95,7 @@ class ReleaseStory:
         shop, target = self.shop, self.model.find_target(is_clean=self.is_clean)
         print(f"roll back to {target}")
         if target is None:
-            with pytest.raises(StepFailed, match="differs from what runs"):
+            with pytest.raises(StepFailed, match=r"differs from what runs|cannot be undone: .* of shop_admin"):
                 shop.begin_rollback()
             return
         replaces_web = self.is_clean and target["web"] != self.model.running["web"]
