@@ -329,8 +329,9 @@ def _fits_in_place(state: Queries, record: ServiceRecord, old: Tasks, at_once: i
 
 
 def _filters(state: Queries, record: ServiceRecord) -> NodeFilters:
-    room = state.room_for(record)
-    return NodeFilters(state.volume_table(), room, record.located, lambda: state.held_by_node(record.name))
+    spec = state.find_older_placement(record.name) or record.located
+    room = state.room_for(msgspec.structs.replace(record, spec=spec))
+    return NodeFilters(state.volume_table(), room, spec, lambda: state.held_by_node(record.name))
 
 
 def _summary(filters: NodeFilters) -> str:

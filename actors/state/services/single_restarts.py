@@ -1,5 +1,5 @@
-"""Restarts replicas without an update, so that the service keeps its version: a single replica, or those of a service
-whose update waits for a job."""
+"""Restarts replicas without an update, so that the service keeps its version: a single replica, or all replicas of a
+service whose update waits for a job."""
 
 from __future__ import annotations
 

@@ -262,7 +262,7 @@ class ClusterTables:
         # Replicas are placed by the needs of the current version, so these must be the same.
         previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
         if service.spec.is_job and self.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED:
-            previous = None  # Its success would count as that of the new version.
+            previous = None  # A run of the old version would let the waiting services start.
         if previous is not None and not is_unproven(service, previous[0]) and needs_of(previous[1]) == service.needs:
             return previous[0]
         if not self.rules or not jobs_under_way(service, self.services) or takes_turns(service, self.services):

@@ -4,6 +4,7 @@ import pytest
 from released_shop import released_shop
 
 from raftyard.actors import requests as r
+from raftyard.actors.state.queries.waiting_reasons import explain
 
 pytestmark = pytest.mark.slow
 
@@ -154,3 +155,14 @@ def test_a_scheduled_run_waits_for_the_migration_of_its_version(is_job_stopped):
             shop.wait(4)
         release(3)
         assert [number for service, number in shop.started if service == "report"] == [1, 3]
+
+
+def test_nodes_are_explained_by_the_needs_of_the_version_that_would_start():
+    with released_shop() as shop:
+        services = shop.services(1)
+        services["web"]["ports"] = [{"published": 8081, "target": 80, "mode": "host"}]
+        shop.follow(shop.deploy(services))
+        shop.release(2, "migration")
+        shop.sim.ask(scale(WEB, 2), "scale")
+        shop.wait(3)
+        assert "port 8081" in explain(shop.sim.inside.state(), WEB).summary
