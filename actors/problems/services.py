@@ -544,9 +544,9 @@ def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
         view | {"reason": joint[view["service"]].advice} if view["service"] in joint else view for view in problems
     ]
     problems += [problem("database-silent", service=name) for name in state.list_silent_databases(now_ms)]
-    problems += list_held_services(state)
+    held = list_held_services(state, problems)
     crashing = [found["service"] for found in problems if found["kind"] == "crashing"]
-    return [*problems, *list_kills(state, now_ms, crashing), *_list_hanging_runs(state, now_ms)]
+    return [*problems, *held, *list_kills(state, now_ms, crashing), *_list_hanging_runs(state, now_ms)]
 
 
 def _list_hanging_runs(state: ClusterState, now_ms: int) -> Iterator[ProblemView]:

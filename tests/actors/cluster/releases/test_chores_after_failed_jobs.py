@@ -131,6 +131,7 @@ def test_a_service_that_was_stopped_for_its_migration_stays_down_and_the_status_
         assert shop.started.count(("web", 1)) == 1
         assert not shop.running("web")
         assert shop.problems()[0]["sentence"] == f"{WEB} is down, because the job {JOB} has failed."
+        assert shop.problems()[0]["command"] == "raftyard rollback -p shop"
         assert shop.roll_back()["state"] == "succeeded"
         assert shop.running("web") == {1}
 
