@@ -249,4 +249,4 @@ class Rules(IntEnum):
     """A rollback names the services that stay stopped, and says how it was requested (`releases/restoring.py`)."""
     MIGRATIONS_ARE_NOT_SKIPPED = 19
     """A new version waits for its jobs even after a stop, after scaling to zero, or in a cron service. A failed job
-    only starts again with the version that failed (`tables/failed_jobs.py`)."""
+    only starts again with the version that failed (`services/failed_jobs.py`)."""

@@ -17,11 +17,11 @@ from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
 from ...rollouts.request_failures import is_judged
 from ...state.releases.departures import list_heirs
+from ...state.services.failed_jobs import find_failed_job
 from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
-from ...state.tables.failed_jobs import find_failed_job
 from ...state.tables.services import Service
 from ...state.tables.versions import earlier_specs, previous_template
 from ...state.values import releases

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from ...responses import ProblemView
 from ...state.machine import ClusterState
-from ...state.tables.failed_jobs import find_failed_job
+from ...state.services.failed_jobs import find_failed_job
 from ..kinds import problem
 
 

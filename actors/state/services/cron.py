@@ -12,11 +12,11 @@ import msgspec
 from ..rules import Rules
 from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables, Handlers
-from ..tables.failed_jobs import list_unfinished_jobs
 from ..tables.services import Service
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import CronStatus, Outcome, Refused
+from .failed_jobs import list_unfinished_jobs
 
 DURATIONS_KEPT = 10
 

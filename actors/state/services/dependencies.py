@@ -9,11 +9,11 @@ from ..rules import Rules
 from ..specs.circles import find_circle
 from ..specs.service import has_docker_networks, wanted_runtime
 from ..tables.cluster_tables import ClusterTables
-from ..tables.failed_jobs import find_failed_job
 from ..tables.pre_start import find_owner, steps_of, stops_for_steps, takes_turns
 from ..tables.services import Service, ServiceTable, has_finished, jobs_under_way
 from ..tables.version_that_ran import BY_STEP, has_older_to_start
 from ..values.task_states import TaskState
+from .failed_jobs import find_failed_job
 from .running_jobs import list_awaited_runs
 
 LONGEST_CIRCLE = 50

@@ -13,7 +13,6 @@ from ..rules import Rules
 from ..specs.service import ServiceSpec, is_temporary
 from ..specs.volumes import Volume, anonymous_in_slot, has_anonymous_volumes, is_anonymous, slot_with
 from ..tables.cluster_tables import ClusterTables
-from ..tables.failed_jobs import has_failed
 from ..tables.services import Service, with_count_of
 from ..tables.versions import pinned_image
 from ..tables.volume_places import anonymous_places
@@ -21,6 +20,7 @@ from ..values.changes import Change
 from ..values.departures import Departure, Leaver
 from ..values.removals import KEPT_DAYS, Definition, RemovedService
 from . import served
+from .failed_jobs import has_failed
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
 from .stopping import stop_replicas

@@ -6,11 +6,11 @@ import msgspec
 
 from ..rules import Rules
 from ..tables.cluster_tables import ClusterTables
-from ..tables.failed_jobs import has_failed
 from ..tables.services import Service, desired
 from ..values.changes import Change
 from ..values.records import Refused
 from . import updates
+from .failed_jobs import has_failed
 from .like_compose import forget_stops
 from .served import remember_if_served
 

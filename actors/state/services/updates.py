@@ -18,7 +18,6 @@ from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.replacements import CAUTIOUS, Order, Replacement
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
-from ..tables.failed_jobs import find_failed_job, has_failed, list_unfinished_jobs
 from ..tables.pre_start import steps_of
 from ..tables.services import Service, UpdateStatus, is_completed, jobs_under_way, with_count_of
 from ..tables.tasks import Tasks
@@ -28,6 +27,7 @@ from ..values.records import Listening, ServiceRecord
 from ..values.task_states import TaskState
 from . import served
 from .copy_checks import with_copies_of
+from .failed_jobs import find_failed_job, has_failed, list_unfinished_jobs
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .services import Service, ServiceTable, has_finished
+from ..tables.services import Service, ServiceTable, has_finished
 
 
 def find_failed_job(service: Service, services: ServiceTable) -> Service | None:
