@@ -16,7 +16,7 @@ from raftyard.actors.problems.words import counted
 from raftyard.api.calling.backup_time import send_within
 from raftyard.api.client import Client
 
-from ..client.declaring import Commands, add_actions, name_of, names_of, shown_as, with_client
+from ..client.declaring import Commands, add_actions, for_each, name_of, names_of, shown_as, with_client
 from ..client.lookups import list_for_ps, read_replicas, replicas_of
 from ..client.short_names import full_service_name
 from ..errors import Failed, Invalid
@@ -269,6 +269,16 @@ def _remove(client: Client, names: tuple[str, ...], is_agreed: bool, is_waiting:
         raise click.exceptions.Exit(follow_removal(client, paths, timeout_s))
 
 
+@service.command("run")
+@for_each("services")
+def _run(client: Client, name: str) -> str:
+    """Run cron services now, regardless of their schedules."""
+    [shown] = client.run_now(name)
+    if unmet := shown.get("depends_on_unmet"):
+        return f"{name} has not started yet, because it waits for {' and '.join(unmet)}"
+    return f"{name} started"
+
+
 service.add_command(switchover)
 service.add_command(rebuild_standby)
 service.add_command(upgrade)
@@ -278,5 +288,4 @@ add_actions(
     "services",
     ("pause", Client.pause_update, "update of {} paused", "Pause the updates of services."),
     ("resume", Client.resume_update, "update of {} resumed", "Resume the paused updates of services."),
-    ("run", Client.run_now, "{} started", "Run cron services now, regardless of their schedules."),
 )

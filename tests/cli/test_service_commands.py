@@ -166,6 +166,12 @@ def test_an_update_is_paused_and_resumed_and_a_cron_service_run(run: Run, client
     assert "is replicated and has no schedule" in run("run", "api").stderr
 
 
+def test_a_cron_run_that_waits_is_not_reported_as_started(run: Run, client: Client):
+    make(client, "schema", mode="replicated-job", command=["sleep", "1000"])
+    make(client, "sums", mode="cron", schedule="0 0 1 1 *", command=["true"], depends_on={"schema": "completed"})
+    assert run("run", "sums").stdout == "sums has not started yet, because it waits for schema to be completed\n"
+
+
 def test_a_service_is_created_updated_and_rolled_back_once_its_replicas_run(run: Run, client: Client):
     created = run("create", "new", "-p", "0:80/udp", "-e", "A=1", "--wait", "--timeout", "30", "--", "sleep", "1000")
     assert created.exit_code == 0, created.output
