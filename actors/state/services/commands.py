@@ -235,8 +235,7 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
     restart(tables, change, service, in_place=command.in_place and command.slot is None)
     if command.in_place:  # The other kind is a part of `up --force-recreate`.
         running_jobs.interrupt_runs(tables, change, service)
-        if updates.may_skip_jobs(tables, service):
-            updates.skip_jobs(service)
+        service.skips_jobs = updates.may_skip_jobs(tables, service)
     return Outcome(services=True, version=service.version)
 
 

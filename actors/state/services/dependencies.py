@@ -10,7 +10,7 @@ from ..specs.circles import find_circle
 from ..specs.service import has_docker_networks, wanted_runtime
 from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import find_owner, steps_of, stops_for_steps, takes_turns
-from ..tables.services import Service, ServiceTable, has_finished, jobs_under_way
+from ..tables.services import Service, ServiceTable, has_finished, jobs_under_way, list_jobs
 from ..tables.version_that_ran import BY_STEP, has_older_to_start
 from ..values.task_states import TaskState
 from .failed_jobs import find_failed_job
@@ -36,10 +36,13 @@ def _list_conditions(service: Service, tables: ClusterTables) -> Iterable[tuple[
         return conditions
     if service.has_begun:
         return _list_later_conditions(service, tables)
-    if not _starts_as_before(service, tables):
+    if service.skips_jobs:
+        needed = service.spec.depends_on
+    elif _starts_as_before(service, tables):
+        assert service.previous is not None
+        needed = service.previous[1].depends_on
+    else:
         return conditions
-    assert service.previous is not None
-    needed = service.previous[1].depends_on
     servers = [(name, condition) for name, condition in conditions if name in needed and condition != "completed"]
     return [*servers, *_list_later_conditions(service, tables)]
 
@@ -56,9 +59,8 @@ def _starts_as_before(service: Service, tables: ClusterTables) -> bool:
 def _list_later_conditions(service: Service, tables: ClusterTables) -> list[tuple[str, str]]:
     """List what a service still waits for once it has started: jobs that run again because their data was restored to
     an earlier state, and its turn among `pre_start` steps."""
-    conditions = service.spec.depends_on.items()
-    jobs = [tables.services.find(name) for name, condition in conditions if condition == "completed"]
-    awaited = [job.name for job in jobs if job is not None and job.rerun == "begun" and job.replicas]
+    jobs = list_jobs(service, tables.services)
+    awaited = [job.name for job in jobs if job.rerun == "begun" and job.replicas]
     if jobs and takes_turns(service, tables.services):
         if not _may_return_before_steps(service, tables):
             awaited += jobs_under_way(service, tables.services)
@@ -128,7 +130,7 @@ def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
     """Make a service wait for its dependencies as if it were new, unless a user has stopped or removed one of them."""
     dependencies = [services.find(name) for name in service.spec.depends_on]
     if dependencies and all(other is not None and other.replicas for other in dependencies):
-        service.has_begun = False
+        service.has_begun = service.skips_jobs = False
 
 
 def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]:

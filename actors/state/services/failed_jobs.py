@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from ..tables.services import Service, ServiceTable, has_finished
+from ..tables.services import Service, ServiceTable, has_finished, list_jobs
 
 
 def find_failed_job(service: Service, services: ServiceTable) -> Service | None:
-    """Find a failed job that the service depends on, directly or through other jobs."""
+    """Find a failed job that the service waits for, directly or through other jobs."""
+    if service.skips_jobs:
+        return None
     seen, waiting = {service.name}, [service]
     while waiting:
         for job in list_unfinished_jobs(waiting.pop(), services):
@@ -20,8 +22,7 @@ def find_failed_job(service: Service, services: ServiceTable) -> Service | None:
 
 def list_unfinished_jobs(service: Service, services: ServiceTable) -> list[Service]:
     """List the dependencies of a service that have yet to complete."""
-    jobs = [services.find(name) for name, condition in service.spec.depends_on.items() if condition == "completed"]
-    return [job for job in jobs if job is not None and not has_finished(job)]
+    return [job for job in list_jobs(service, services) if not has_finished(job)]
 
 
 def has_failed(service: Service) -> bool:

@@ -35,7 +35,7 @@ def start_replicas(tables: ClusterTables, change: Change, service: Service) -> b
     forget_stops(tables, change, service)
     if not service.is_stopped or service.has_made_way:
         return False
-    service.is_stopped = service.has_begun = False
+    service.is_stopped = service.has_begun = service.skips_jobs = False
     _set_replicas(tables, change, service, desired(service.spec, None, 0, scales=True))
     if service.spec.is_job and has_failed(service) and tables.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED:
         updates.go_on(service, change, tables.clock_ms)
@@ -43,12 +43,11 @@ def start_replicas(tables: ClusterTables, change: Change, service: Service) -> b
 
 
 def start_on_request(tables: ClusterTables, change: Change, service: Service) -> bool:
-    """Like `start_replicas`, but a version that has served does not wait for a job that has failed since. A deployment
-    does wait, because the user may have stopped the service for that job."""
+    """Like `start_replicas`, but a version that has served does not wait for a job that has failed since."""
     is_started = start_replicas(tables, change, service)
     if service.has_begun or not updates.may_skip_jobs(tables, service):
         return is_started
-    updates.skip_jobs(service)
+    service.skips_jobs = True
     tables.suspect((service.number,))
     return True
 

@@ -85,6 +85,7 @@ def begin(
     service.update = UpdateStatus(
         state=state, started_ms=clock_ms, total=service.replicas, message=message, previous_ran=previous_ran
     )
+    service.skips_jobs = False
     _tell(service, change)
 
 
@@ -272,13 +273,6 @@ def may_skip_jobs(tables: ClusterTables, service: Service) -> bool:
     if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or service.spec.is_job or is_unproven(service):
         return False
     return not steps_of(service, tables.services) and find_failed_job(service, tables.services) is not None
-
-
-def skip_jobs(service: Service) -> None:
-    """Let a service start, and its unfinished update continue, without waiting for the jobs that it depends on."""
-    service.has_begun = True
-    if service.update is not None and service.update.is_active:
-        service.update = msgspec.structs.replace(service.update, skips_jobs=True)
 
 
 def stays_previous(tables: ClusterTables, service: Service) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..specs.volumes import is_written_alone
-from .services import Service, ServiceTable
+from .services import Service, ServiceTable, list_jobs
 
 
 def find_owner(step: Service, services: ServiceTable) -> Service | None:
@@ -15,8 +15,7 @@ def find_owner(step: Service, services: ServiceTable) -> Service | None:
 
 
 def steps_of(service: Service, services: ServiceTable) -> list[Service]:
-    jobs = [services.find(name) for name, condition in service.spec.depends_on.items() if condition == "completed"]
-    return [job for job in jobs if job is not None and find_owner(job, services) is service]
+    return [job for job in list_jobs(service, services) if find_owner(job, services) is service]
 
 
 def stops_for_steps(service: Service, services: ServiceTable) -> bool:

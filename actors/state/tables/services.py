@@ -166,6 +166,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """Whether its restart policy is not from its Compose file."""
     last_listened: int = 0
     """For a database: the last template that was seen with an open port, or 0 if none was."""
+    skips_jobs: bool = False
+    """Whether a user has started or restarted it despite a failed job. Its next start or update waits again."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Set an attribute, and mark the views of the service as outdated."""
@@ -736,17 +738,17 @@ class ServiceTable:
         return sorted(self._unsettled)
 
 
+def list_jobs(service: Service, services: ServiceTable) -> list[Service]:
+    """List the dependencies of a service that have to complete before it starts."""
+    jobs = [services.find(name) for name, condition in service.spec.depends_on.items() if condition == "completed"]
+    return [job for job in jobs if job is not None]
+
+
 def jobs_under_way(service: Service, services: ServiceTable) -> tuple[str, ...]:
     """The jobs whose current run has to finish before new replicas of the service start during an update."""
-    if service.update is None or service.update.state != "updating" or service.update.skips_jobs:
+    if service.update is None or service.update.state != "updating" or service.skips_jobs:
         return ()
-    jobs = [
-        name
-        for name, condition in service.spec.depends_on.items()
-        if condition == "completed"
-        and (job := services.find(name)) is not None
-        and (not has_finished(job) or job.is_looking)
-    ]
+    jobs = [job.name for job in list_jobs(service, services) if not has_finished(job) or job.is_looking]
     # A job that is leaving is no longer among the dependencies, but may still be changing the data.
     for job in services.departing():
         has_depended = any(spec.depends_on.get(job.name) == "completed" for _, spec in service.earlier)

@@ -101,8 +101,6 @@ class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """See `state/services/host_faults.py`."""
     held_until_ms: int = 0
     """See `HoldUpdate`."""
-    skips_jobs: bool = False
-    """Whether it is a restart that does not wait for the jobs of its service, because one of them has failed."""
 
     @property
     def is_active(self) -> bool:

@@ -12,7 +12,7 @@ from raftyard.actors.problems.engines import EngineHealth, engine_problems
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.tables.exit_history import MemoryKill
 from raftyard.actors.state.values import commands as c
-from raftyard.actors.state.values.records import Template, UpdateStatus
+from raftyard.actors.state.values.records import Template
 
 
 def test_a_snapshot_of_version_0_7_has_its_cron_durations_and_memory_kills():
@@ -43,9 +43,10 @@ def test_a_leader_with_version_0_7_can_require_the_port_of_a_database():
 
 
 def test_a_restart_that_version_0_7_has_stored_still_skips_its_jobs():
-    stored = b"\x9c\xa8updating\x01\x02\x00\xa0\xc0\xc3\xc2\xc0\xc0\x00\xc3"
+    state = ClusterState()
+    state.restore(b64decode(Path(__file__).with_name("recorded_skipped_job.base64").read_text()))
 
-    assert msgspec.msgpack.decode(stored, type=UpdateStatus).skips_jobs
+    assert state.service_table().known("shop_web").skips_jobs
 
 
 def test_the_leftovers_that_a_host_with_version_0_7_reports_are_a_problem():

@@ -65,6 +65,38 @@ def test_an_unchanged_service_does_not_wait_for_the_failed_job(chore):
         assert [problem["command"] for problem in shop.problems()] == ["raftyard rollback -p shop"]
 
 
+def test_an_unchanged_service_still_waits_for_its_other_dependencies():
+    with released_shop() as shop:
+        services = shop.services(1)
+        services["web"]["depends_on"]["worker"] = {"condition": "service_started"}
+        shop.follow(shop.deploy(services))
+        shop.follow(shop.deploy(services | {"migrate": shop.services(2, "migration")["migrate"]}))
+        for name in (WEB, "shop_worker"):
+            send(shop, r.StopService(service=name))
+        starting = shop.sim.ask(r.StartService(service=WEB), "start")
+        shop.wait(3)
+        assert not shop.running("web")
+        assert "held-by-job" not in [problem["kind"] for problem in shop.problems()]
+        shop.sim.ask(r.StartService(service="shop_worker"), "start")
+        assert shop.follow(starting)["state"] == "succeeded"
+        assert shop.running("web") == {1}
+
+
+@pytest.mark.parametrize("is_changed", [False, True])
+def test_a_skipped_job_holds_up_the_next_deployment_again(is_changed):
+    with released_shop() as shop:
+        shop.release(1)
+        unchanged = {"web": shop.services(1)["web"]}
+        shop.follow(shop.deploy(shop.services(2, "migration") | unchanged))
+        send(shop, r.RestartService(service=WEB))
+        if not is_changed:
+            send(shop, r.StopService(service=WEB))
+        first_task = shop.next_task()
+        shop.follow(shop.deploy(shop.services(3, "migration") | ({} if is_changed else unchanged)))
+        shop.wait(3)
+        assert "web" not in dict(shop.started_since(first_task))
+
+
 def test_the_restart_of_an_unchanged_worker_keeps_its_container():
     with released_shop() as shop:
         services = shop.services(1)
