@@ -70,7 +70,7 @@ def write(folder: Path, lines: list[bytes]) -> None:
 
 
 def test_the_lines_of_version_0_7_can_be_read(tmp_path: Path) -> None:
-    (tmp_path / "001800000000000001.log").write_text(STORED_BY_0_7 + "\0\0\0\n18000000000")
+    (tmp_path / "001800000000000001.log").write_text(STORED_BY_0_7 + "\0\0\0\n18000000000", newline="\n")
     page = page_of(tmp_path, "0:a1")
     assert page["lines"] == [text for text in STORED_BY_0_7.splitlines() if "!" not in text]
     assert page["gap_ns"] == 1800000000000002000
