@@ -162,7 +162,10 @@ def _gather_facts(
 
 def _add_failed_job(facts: RolloutFacts, source: Source, record: ServiceRecord) -> None:
     state, table = source.state, source.state.service_table()
-    job = find_failed_job(table.known(record.name), table)
+    service = table.known(record.name)
+    if service.spec.is_cron and service.has_begun and service.template == service.version:
+        return  # A version that has run before keeps its schedule.
+    job = find_failed_job(service, table)
     if job is None or job.is_looking or record.is_stopped or not record.spec.replicas:
         return
     facts["failed_job"] = job.name

@@ -190,6 +190,18 @@ def test_a_scheduled_run_waits_for_the_migration_of_its_version(is_job_stopped):
         assert [number for service, number in shop.started if service == "report"] == [1, 3]
 
 
+def test_an_unchanged_cron_service_keeps_its_schedule_and_the_verdict_says_so():
+    with released_shop() as shop:
+        schedule = {"mode": "cron", "schedule": "0 3 1 6 *", "simulate": {"run_s": 1}}
+        report = {"image": "shop:1", "depends_on": shop.services(1)["web"]["depends_on"], "x-raftyard": schedule}
+        for number, flaw in [(1, ""), (2, "migration")]:
+            verdict = shop.follow(shop.deploy(shop.services(number, flaw) | {"report": report}))
+            shop.sim.ask(r.RunService(service="shop_report"), "run")
+            shop.wait(4)
+        assert shop.started.count(("report", 1)) == 2
+        assert "runs release 1 on schedule" in [each["outcome"] for each in verdict["services"]]
+
+
 def test_nodes_are_explained_by_the_needs_of_the_version_that_would_start():
     with released_shop() as shop:
         services = shop.services(1)
