@@ -250,3 +250,5 @@ class Rules(IntEnum):
     MIGRATIONS_ARE_NOT_SKIPPED = 19
     """A new version waits for its jobs even after a stop, after scaling to zero, or in a cron service. A failed job
     only starts again with the version that failed (`services/failed_jobs.py`)."""
+    NEW_DEPENDENCIES_ARE_AWAITED = 19
+    """A new version waits for the replacement of the dependencies that it needs (`services/dependencies.py`)."""

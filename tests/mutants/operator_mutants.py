@@ -91,7 +91,10 @@ REVERTED_FIXES: dict[str, Mutant] = {
         "let_finish", "if not self._table", "if True or not self._table", found_in(269),
     ),
     "interrupts a running job for the next release": (
-        "select_runs", "if not _runs_once(job) or", "if True or", found_in(23),
+        "select_runs", "if not runs_once(job) or", "if True or", found_in(23),
+    ),
+    "starts a migration while its database is being replaced": (
+        "_list_replaced_dependencies", "if tables.rules <", "if True or tables.rules <", found_in(64),
     ),
     "lets a plain rollback switch to stale data unasked": (
         "needs_confirm", "if not proposal.is_rollback:", 'if proposal.action != "numbered-rollback":', found_in(188),

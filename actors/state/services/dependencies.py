@@ -12,9 +12,10 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import find_owner, steps_of, stops_for_steps, takes_turns
 from ..tables.services import Service, ServiceTable, has_finished, jobs_under_way, list_jobs
 from ..tables.version_that_ran import BY_STEP, has_older_to_start
+from ..tables.versions import is_unproven
 from ..values.task_states import TaskState
 from .failed_jobs import find_failed_job
-from .running_jobs import list_awaited_runs
+from .running_jobs import list_awaited_runs, runs_once
 
 LONGEST_CIRCLE = 50
 """The maximum number of services that are searched for a circular dependency to report."""
@@ -26,7 +27,8 @@ def unmet(service: Service, tables: ClusterTables, most: int | None = None) -> t
     reported as such, with a suggestion. `most` is the maximum number of conditions, None = all."""
     if service.spec.is_job and (runs := list_awaited_runs(tables, service)):
         return runs
-    return _not_so(_list_conditions(service, tables), tables, most) or _unmet_for_step(service, tables)
+    conditions = _not_so(_list_conditions(service, tables), tables, most)
+    return conditions or _unmet_for_step(service, tables) or _unmet_for_first_start(service, tables)[:most]
 
 
 def _list_conditions(service: Service, tables: ClusterTables) -> Iterable[tuple[str, str]]:
@@ -77,6 +79,31 @@ def _may_return_before_steps(service: Service, tables: ClusterTables) -> bool:
     return not is_in_way_of_step(service, tables)
 
 
+def _unmet_for_first_start(service: Service, tables: ClusterTables) -> tuple[str, ...]:
+    """Say which updates a new service or the next run of a job waits for. Neither has replicas to replace, so
+    `unmet_for_update` does not hold them back."""
+    is_new = not service.has_begun and is_unproven(service)
+    is_due = runs_once(service) and not (service.placed or service.done)
+    awaited = _list_replaced_dependencies(service, tables) if service.replicas and (is_new or is_due) else []
+    return tuple([f"{name} to be updated" for name in awaited])
+
+
+def _list_replaced_dependencies(service: Service, tables: ClusterTables) -> list[str]:
+    """List the dependencies whose new replicas have to be healthy first, and are not yet. A job also waits for the
+    others to start, because their replacement would interrupt it. An update that a failed job holds up is ignored."""
+    if tables.rules < Rules.NEW_DEPENDENCIES_ARE_AWAITED:
+        return []
+    replaced = []
+    for name, condition in service.spec.depends_on.items():
+        other = tables.services.find(name)
+        if other is None or not (condition == "healthy" or runs_once(service)):
+            continue
+        needed = TaskState.RUNNING if condition == "healthy" else TaskState.STARTING
+        if _is_being_replaced(other, tables, needed) and find_failed_job(other, tables.services) is None:
+            replaced.append(name)
+    return replaced
+
+
 def _unmet_for_step(step: Service, tables: ClusterTables) -> tuple[str, ...]:
     """Say what else a `pre_start` step waits for. Empty for other services."""
     owner = find_owner(step, tables.services)
@@ -119,6 +146,8 @@ def is_waiting(service: Service, tables: ClusterTables, met: dict[tuple[str, str
             met[name, condition] = _is_met(tables.services.find(name), condition, tables)
         if not met[name, condition]:
             return True
+    if _unmet_for_first_start(service, tables):
+        return True
     if not service.spec.is_job:
         return False
     if service.departure is not None:
@@ -135,14 +164,16 @@ def wait_for_dependencies(services: ServiceTable, service: Service) -> None:
 
 def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]:
     """The dependencies that replicas of a new version wait for: jobs that have not finished, runs that they would
-    disturb, and the updates of services with which it restarts. While its release is waiting for backups, only that is
-    reported."""
+    disturb, and the updates of services that it needs or restarts with. While its release is waiting for backups, only
+    that is reported."""
     if service.awaits_backup:
         return (BACKUPS,)
     jobs = _not_so([(name, "completed") for name in jobs_under_way(service, tables.services)], tables)
     is_updating = service.update is not None and service.update.state == "updating"
     others = [tables.services.find(name) for name in service.spec.restarts_with if is_updating]
     awaited = [other.name for other in others if other and other.update and other.update.is_active]
+    if is_updating:
+        awaited += _list_replaced_dependencies(service, tables)
     if is_updating and has_docker_networks(service.spec):
         # Names lead to containers there, so a program that resolves them once has to start after their replacement.
         awaited += [name for name in service.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
@@ -150,11 +181,11 @@ def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]
     return (*runs, *jobs, *[f"{name} to be updated" for name in dict.fromkeys(awaited)])
 
 
-def _is_being_replaced(service: Service | None, tables: ClusterTables) -> bool:
-    """Check whether a service is being updated, and some of its new containers have not started yet."""
+def _is_being_replaced(service: Service | None, tables: ClusterTables, needed: TaskState = TaskState.STARTING) -> bool:
+    """Check whether a service is being updated, and some of its new replicas have not reached the `needed` state."""
     if service is None or service.spec.is_job or service.update is None or not service.update.is_active:
         return False
-    started = tables.replicas_of(service).of_version(service.template).at_least(TaskState.STARTING)
+    started = tables.replicas_of(service).of_version(service.template).at_least(needed)
     return len(started) < service.replicas - service.done
 
 

@@ -19,7 +19,7 @@ from ..values.task_states import TaskState
 
 def select_runs(tables: ClusterTables, job: Service) -> Tasks:
     """Select the replicas of a job that have started. Those on nodes that are down cannot be waited for."""
-    if not _runs_once(job) or tables.rules < Rules.RUNNING_JOBS_FINISH:
+    if not runs_once(job) or tables.rules < Rules.RUNNING_JOBS_FINISH:
         return NO_TASKS
     return tables.replicas_of(job).on(tables.nodes.ready).at_least(TaskState.STARTING)
 
@@ -37,7 +37,7 @@ def list_awaited_runs(tables: ClusterTables, service: Service) -> tuple[str, ...
     ]
     leaving = list_leaving_jobs(tables, service.stack)
     # Any job of the stack may be the same one under a new name.
-    runs += [describe_run(job.name, "remove") for job in leaving if _runs_once(service) or _would_disturb(service, job)]
+    runs += [describe_run(job.name, "remove") for job in leaving if runs_once(service) or _would_disturb(service, job)]
     return tuple(runs)
 
 
@@ -46,7 +46,8 @@ def list_leaving_jobs(tables: ClusterTables, stack: str) -> list[Service]:
     return [job for job in tables.services.departing() if job.stack == stack and select_runs(tables, job)]
 
 
-def _runs_once(service: Service) -> bool:
+def runs_once(service: Service) -> bool:
+    """Check whether a service is a job that a deployment starts, unlike a cron service or a single command."""
     spec = service.spec
     return spec.is_job and not spec.is_cron and not is_temporary(spec)
 

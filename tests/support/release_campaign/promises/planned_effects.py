@@ -73,6 +73,7 @@ class EffectsArePlanned(PromiseChecker):
         role, service = container.role, container.service
         if role in JOBS:
             self.require(service in self._list_planned(), f"the job {service} runs, but was in no plan")
+            self._check_database_of_job(container)
         if role in self._dropped_jobs:
             self.require(self._has_consent(role, JOB_RETURNS), f"the removed job {service} runs again unasked")
             self._dropped_jobs.remove(role)
@@ -80,6 +81,16 @@ class EffectsArePlanned(PromiseChecker):
             had_password, self._has_db_password = self._has_db_password, "POSTGRES_PASSWORD" in container.env
             if had_password and not self._has_db_password:
                 self.require(self._has_consent(role, CREDENTIAL_REMOVED), f"{service} has lost its password")
+
+    def _check_database_of_job(self, job: SeenContainer) -> None:
+        """A job that starts before the database of its release would lose its connection halfway."""
+        world, changes = self.world, self._plans.changes
+        if len(changes) != 1 or changes[0].verb != "deploy" or changes[0].subjects:
+            return
+        started = {container.program.image for container in world.containers}
+        for service, image in changes[0].images.items():
+            if role_of(service) == "db" and world.builds[image].is_sound and world.disturbed_s < changes[0].began_s:
+                self.require(image in started, f"the job {job.service} has started before {image}")
 
     def _check_end_of_job(self, job: SeenContainer) -> None:
         """Half of a migration is damaged data, and no plan has a danger for that."""

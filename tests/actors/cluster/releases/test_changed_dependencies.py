@@ -1,0 +1,67 @@
+"""If a release replaces a database, whatever needs it to be healthy waits for the new one."""
+
+import pytest
+from released_shop import released_shop
+
+from raftyard.actors.requests import RestartService
+
+pytestmark = pytest.mark.slow
+
+HEALTHY_DB = {"depends_on": {"db": {"condition": "service_healthy"}}}
+
+
+def with_database(shop, release, client):
+    services = shop.services(release)
+    services[client] |= HEALTHY_DB
+    db = {"image": f"db:{release}", "volumes": ["/data"], "x-raftyard": {"simulate": {"start_s": 6}}}
+    db["healthcheck"] = {"test": ["CMD", "check"], "interval": "1s", "start_period": "20s"}
+    return services | {"db": db}
+
+
+def check_waits_for_database(shop, changed, client, release):
+    first_task = shop.next_task()
+    before = shop.started.count((client, release))
+    shop.wait(5)
+    assert shop.started.count((client, release)) == before
+    assert shop.follow(changed)["state"] == "succeeded"
+    assert (client, release) in shop.started_since(first_task)
+
+
+@pytest.mark.parametrize("client", ["migrate", "worker"])
+def test_a_changed_client_waits_for_the_new_database(client):
+    with released_shop() as shop:
+        shop.follow(shop.deploy(with_database(shop, 1, client)))
+        check_waits_for_database(shop, shop.deploy(with_database(shop, 2, client)), client, 2)
+
+
+@pytest.mark.parametrize("client", ["migrate", "worker"])
+def test_a_new_client_does_not_take_the_old_database_for_the_new_one(client):
+    with released_shop() as shop:
+        shop.follow(shop.deploy({"db": with_database(shop, 1, client)["db"]}))
+        check_waits_for_database(shop, shop.deploy(with_database(shop, 2, client)), client, 2)
+
+
+def test_the_job_of_a_rollback_waits_for_the_database_that_returns():
+    with released_shop() as shop:
+        for release in (1, 2):
+            shop.follow(shop.deploy(with_database(shop, release, "migrate")))
+        check_waits_for_database(shop, shop.begin_rollback(), "migrate", 1)
+
+
+@pytest.mark.parametrize("client", ["migrate", "worker"])
+def test_a_release_whose_database_crashes_ends_and_can_be_rolled_back(client):
+    with released_shop() as shop:
+        shop.follow(shop.deploy(with_database(shop, 1, client)))
+        services = with_database(shop, 2, client)
+        services["db"]["x-raftyard"]["simulate"] = {"run_s": 0.1, "exit_code": 1}
+        assert shop.follow(shop.deploy(services))["state"] == "failed"
+        assert shop.roll_back()["state"] == "succeeded"
+        assert shop.running("db") == shop.running("web") == shop.running("worker") == {1}
+
+
+def test_a_restart_does_not_wait_for_an_update_whose_job_has_failed():
+    with released_shop() as shop:
+        worker = shop.services(1)["worker"] | {"depends_on": {"web": {"condition": "service_healthy"}}}
+        shop.follow(shop.deploy(shop.services(1) | {"worker": worker}))
+        shop.follow(shop.deploy(shop.services(2, "migration") | {"worker": worker}))
+        assert shop.follow(shop.sim.ask(RestartService(service="shop_worker"), "restart"))["state"] == "succeeded"
