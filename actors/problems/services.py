@@ -406,7 +406,7 @@ def _waits_for_node(data: DataProblem, other: str) -> str:
     """Advise on data whose host is unreachable. Such a host usually returns with its data, so the command that discards
     data is mentioned last."""
     volume = quote(data.volume)
-    command = f"restore {volume} --to {other}" if data.has_backups else f"use {volume} {other}"
+    command = f"restore {volume} --to {data.restore_to or 'NODE'}" if data.has_backups else f"use {volume} {other}"
     return (
         "The service continues as soon as that node is available again. Only if its data is permanently lost, run "
         f"`raftyard volume {command}`, which continues without the newest data."

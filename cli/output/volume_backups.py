@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import click
 
+from raftyard.actors.causes.delays import AboutToBePlaced
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import some, span
 from raftyard.actors.responses import ServiceSummary
@@ -100,25 +101,31 @@ def follow_restore(client: Client, path: str) -> None:
 
 
 def count_running(client: Client, path: str) -> dict[str, int]:
-    """Count the replicas that a restore of this volume may stop, by service. With copies, that is its whole stack."""
+    """Count the replicas that a restore of this volume may stop, by service. With copies, that is its whole stack.
+    The volume's own services are included even if they are down."""
     volume = client.ask("GET", path)
     stacks = [volume["pool"]["stack"]] if "pool" in volume else []
     return {
         service["name"]: service["running"]
         for service in client.services()
-        if service["name"] in volume["services"] or service.get("stack") in stacks
-        if service["running"] and service["mode"] in ("replicated", "global")
+        if service["name"] in volume["services"] or (service["running"] and service.get("stack") in stacks)
+        if service["mode"] in ("replicated", "global")
     }
 
 
 @interruptible("no longer waiting; the services are still starting")
 def follow_restart(client: Client, running: dict[str, int]) -> None:
-    """Wait until services have as many running replicas as before. Raises Failed if they do not come back."""
+    """Wait until services have as many running replicas as before, and for the first replica of each that was down and
+    can start now. Raises Failed if they do not come back."""
+    wanted = dict(running)
     late = list(running)
     if not late:
         return
     for services in poll(client.services, RESTART_S, max_pause_s=0.5):
-        awaited = [service for service in services if service["name"] in late and _lacks_replicas(service, running)]
+        for service in services:
+            if wanted.get(service["name"]) == 0 and _can_start(service):
+                wanted[service["name"]] = 1
+        awaited = [service for service in services if service["name"] in late and _lacks_replicas(service, wanted)]
         late = [service["name"] for service in awaited]
         if all(service["given_up"] for service in awaited):
             break
@@ -127,8 +134,13 @@ def follow_restart(client: Client, running: dict[str, int]) -> None:
         raise Failed(f"the data was restored, but {some(late, 'service')} did not start again; {advice}")
 
 
-def _lacks_replicas(service: ServiceSummary, before: dict[str, int]) -> bool:
-    return service["running"] < min(before[service["name"]], service["replicas"] - service["completed"])
+def _can_start(service: ServiceSummary) -> bool:
+    """Check that a service does not wait for anything else, such as the restore of another volume."""
+    return service["placed"] > 0 or service.get("reason") == AboutToBePlaced.sentence
+
+
+def _lacks_replicas(service: ServiceSummary, wanted: dict[str, int]) -> bool:
+    return service["running"] < min(wanted[service["name"]], service["replicas"] - service["completed"])
 
 
 def _restoring(shown: Answer) -> str:

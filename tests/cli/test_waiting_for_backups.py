@@ -13,6 +13,7 @@ from raftyard.cli.output.printing import Rows
 from raftyard.cli.output.volume_backups import (
     backups_shown,
     confirm_restore,
+    count_running,
     echo_other_choice,
     follow_backup,
     follow_restart,
@@ -56,6 +57,16 @@ def test_a_restore_says_which_backup_it_takes_and_how_old_that_is(capsys):
         "restoring shop_data from backup 4bba301e, which is 18 minutes old (2026-12-24T03:30:00+00:00)",
         "shop_data restored; shop_db continues with it",
     ]
+
+
+@pytest.mark.parametrize(("reason", "unread"), [("about to be placed", 0), ("its volume shop_logs is on node_1", 2)])
+def test_a_restore_waits_for_a_service_that_was_down_unless_it_lacks_more(reason, unread):
+    down = {"name": "shop_db", "mode": "replicated", "replicas": 1, "placed": 0, "running": 0}
+    down |= {"completed": 0, "given_up": 0}
+    answers = [down, down | {"reason": reason}, down | {"placed": 1}, down | {"placed": 1, "running": 1}]
+    server = SimpleNamespace(services=lambda: [answers.pop(0)], ask=lambda *_: {"services": ["shop_db"]})
+    follow_restart(server, count_running(server, "volumes/shop_data"))
+    assert len(answers) == unread
 
 
 def test_a_restore_waits_for_the_replicas_that_it_has_stopped():

@@ -108,9 +108,10 @@ def _check_pool_source(tables: ClusterTables, name: str, engine: str) -> None:
 
 def other_copy_refusal(volume: str, node: str) -> Refused:
     """Build the refusal for an operation that would replace this node's copy of a volume."""
+    found = f"{node} has another copy of {volume}, which may contain data that exists nowhere else"
     how = "delete its files there, and forget it" if is_directory(volume) else "delete it"
     remove = f"{how} with `raftyard volume remove {volume} --node {node}`"
-    return Refused("other-copy", f"{node} has another copy of {volume}; {remove}")
+    return Refused("other-copy", f"{found}; choose another node, or {remove}")
 
 
 HANDLERS: Handlers = {ForgetVolume: forget_volume}

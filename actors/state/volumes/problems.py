@@ -12,6 +12,7 @@ from ...causes.other_programs import is_login_refused
 from ..specs.volumes import of_slot
 from ..tables.volumes import VolumeTable
 from ..values.volume_backups import SshKey
+from .restores import target_after_loss
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
@@ -29,7 +30,7 @@ class DataProblem(msgspec.Struct, frozen=True, kw_only=True):
     never used.
 
     where: a phrase such as `on node_1, which is down`. nodes: the nodes that have the data that is away; empty if they
-    have left the cluster.
+    have left the cluster. restore_to: a node to which a backup of that data can be restored, if there is one.
     """
 
     kind: Literal["away", "undecided", "stays", "divided", "copies", "missing", "unread", "new", "new-unread"]
@@ -39,6 +40,7 @@ class DataProblem(msgspec.Struct, frozen=True, kw_only=True):
     has_backups: bool = False
     reason: str = ""
     nodes: tuple[str, ...] = ()
+    restore_to: str = ""
 
 
 def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
@@ -65,6 +67,7 @@ def data_problem(service: Service, tables: ClusterTables) -> DataProblem | None:
             others=others,
             has_backups=found.volume in tables.backups,
             nodes=tuple([node.name for node in nodes.among(nodes.using(*engines) & nodes.is_present)]),
+            restore_to=target_after_loss(tables, found.volume) if found.volume in tables.backups else "",
         )
     volumes = service.volumes
     names = dict.fromkeys([name for task in tables.replicas_of(service) for name in of_slot(volumes, task.slot)])

@@ -1,6 +1,7 @@
 """The headline is what hurts visitors most, and the first remedy discards nothing."""
 
 import pytest
+from msgspec.structs import replace
 from problem_examples import EXAMPLES, data, domain, engine, listening, loop, on_five_nodes, service
 
 from raftyard.actors.problems.crashes import Loop
@@ -67,6 +68,11 @@ def test_a_host_that_is_away_has_not_lost_its_volume():
     for found in (with_backups, without):
         assert (found["kind"], found["command"]) == ("volume-away", "raftyard node list")
     assert "permanently lost, run `raftyard volume restore data --to NODE`" in with_backups["reason"]
+
+
+def test_a_restore_is_not_sent_to_the_node_with_another_copy():
+    away = replace(AWAY, others=("node_0",), restore_to="node_2")
+    assert "`raftyard volume restore data --to node_2`" in service("db", 1, pending=1, data=away)["reason"]
 
 
 def test_a_full_disk_is_not_answered_with_a_restore():

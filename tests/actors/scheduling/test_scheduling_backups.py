@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 from scheduling_storm import SEED, Storm, in_peace
-from scheduling_volumes import DB, VolumeStorm, deploy, nodes, on_hosts, run
+from scheduling_volumes import DB, VolumeStorm, deploy, found, nodes, on_hosts, run
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.state.recovery import keep_one_host
@@ -126,6 +126,16 @@ def test_a_refused_restore_changes_nothing():
     loop.status("n2", "down")
     assert loop.do(c.RestoreVolume(volume="shop_data", node="n2")).code == "unreachable"
     assert [one.is_kept for one in leftovers(loop)] == [True]
+
+
+def test_the_advised_restore_avoids_a_node_with_an_old_copy():
+    loop = with_backups()
+    found(loop, "n1", "shop_data")
+    loop.status("n0", "down")
+    run(loop)
+    advised = loop.state.volumes.data_problem("shop_db").restore_to
+    assert loop.do(c.RestoreVolume(volume="shop_data", node="n1")).code == "other-copy"
+    assert loop.do(c.RestoreVolume(volume="shop_data", node=advised)).ok
 
 
 def test_nothing_is_restored_where_an_old_copy_is_being_deleted():

@@ -187,7 +187,8 @@ def test_an_unsuitable_target_is_refused(loop):
     loop.node("n1", availability="active")
     found(loop, "n1", "shop_data")
     delete = "delete it with `raftyard volume remove shop_data --node n1`"
-    assert why() == f"n1 has another copy of shop_data; {delete}"
+    warning = "n1 has another copy of shop_data, which may contain data that exists nowhere else"
+    assert why() == f"{warning}; choose another node, or {delete}"
     found(loop, "n1")
     loop.put("other", replicas=10, placement={"constraints": ["node.name == n1"]})
     run(loop)
