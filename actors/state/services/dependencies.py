@@ -172,7 +172,7 @@ def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]
     is_updating = service.update is not None and service.update.state == "updating"
     others = [tables.services.find(name) for name in service.spec.restarts_with if is_updating]
     awaited = [other.name for other in others if other and other.update and other.update.is_active]
-    if is_updating:
+    if is_updating and is_unproven(service):
         awaited += _list_replaced_dependencies(service, tables)
     if is_updating and has_docker_networks(service.spec):
         # Names lead to containers there, so a program that resolves them once has to start after their replacement.

@@ -59,9 +59,22 @@ def test_a_release_whose_database_crashes_ends_and_can_be_rolled_back(client):
         assert shop.running("db") == shop.running("web") == shop.running("worker") == {1}
 
 
-def test_a_restart_does_not_wait_for_an_update_whose_job_has_failed():
+def test_a_restart_does_not_wait_for_a_database_whose_update_is_stuck():
     with released_shop() as shop:
-        worker = shop.services(1)["worker"] | {"depends_on": {"web": {"condition": "service_healthy"}}}
-        shop.follow(shop.deploy(shop.services(1) | {"worker": worker}))
-        shop.follow(shop.deploy(shop.services(2, "migration") | {"worker": worker}))
-        assert shop.follow(shop.sim.ask(RestartService(service="shop_worker"), "restart"))["state"] == "succeeded"
+        services = with_database(shop, 1, "worker")
+        shop.follow(shop.deploy(services))
+        services["db"] |= {"image": "db:2", "x-raftyard": {"simulate": {"start_s": 9_000}}}
+        shop.deploy(services)
+        shop.sim.ask(RestartService(service="shop_worker"), "restart")
+        shop.wait(5)
+        assert shop.started.count(("worker", 1)) == 2
+
+
+def test_a_client_does_not_wait_for_an_update_whose_job_has_failed():
+    with released_shop() as shop:
+        for release, flaw in [(1, ""), (2, "migration")]:
+            services = shop.services(release, flaw)
+            services["worker"]["depends_on"] = {"web": {"condition": "service_healthy"}}
+            shop.follow(shop.deploy(services))
+        shop.wait(5)
+        assert (shop.running("web"), shop.running("worker")) == ({1}, {2})
