@@ -110,9 +110,9 @@ def _restore(
 ) -> None:
     """Restore a volume from a backup, by default the latest one.
 
-    This replaces the volume's data, which is backed up first. Services that use the volume stop during the restore,
-    and the command returns once they run again. Without BACKUP, empty backups are skipped, and so is an incomplete one
-    if a recent one is complete. On a terminal, the command asks first.
+    This replaces the volume's data, which is backed up first, unless --to names another host. Services that use the
+    volume stop during the restore, and the command returns once they run again. Without BACKUP, empty backups are
+    skipped, and so is an incomplete one if a recent one is complete. On a terminal, the command asks first.
     """
     if is_cancelled:
         cancel(client, _path(name), "restore")
@@ -123,7 +123,7 @@ def _restore(
     if not backup:
         echo_other_choice(backups)
     if is_attended() and not is_agreed:
-        backup = confirm_restore(backups, backup, [*running], accepts_loss=accept_loss)
+        backup = confirm_restore(backups, backup, [*running], accepts_loss=accept_loss, node=node)
     accepted = {"accept_loss": True} if accept_loss else {}  # Older servers do not know the field.
     client.ask("POST", f"{_path(name)}/restore", {"snapshot": backup or "", "node": node} | accepted)
     follow_restore(client, _path(name))

@@ -163,7 +163,9 @@ def echo_other_choice(shown: Answer) -> None:
         echo_wrapped(printable(f"raftyard: the other choice is {_describe_backup(shown, other)}"), err=True)
 
 
-def confirm_restore(shown: Answer, id: str | None, services: list[str], *, accepts_loss: bool) -> str | None:
+def confirm_restore(
+    shown: Answer, id: str | None, services: list[str], *, accepts_loss: bool, node: str | None = None
+) -> str | None:
     """Ask before data is replaced, and return the ID that the user has agreed to. Raises Failed if they decline."""
     matching = [backup["id"] for backup in shown["results"] if id and backup["id"].startswith(id)]
     if not shown["results"] or (id and len(matching) != 1 and not shown.get("unlisted")):
@@ -171,7 +173,8 @@ def confirm_restore(shown: Answer, id: str | None, services: list[str], *, accep
     id = matching[0] if len(matching) == 1 else id or shown.get("to_restore")
     which = _describe_backup(shown, id) if id else "its latest backup"
     lines = [f"{shown['name']} returns to {which}.", "Everything written since then will be missing from the volume."]
-    lines.append("Its current data is lost permanently." if accepts_loss else "Its current data is backed up first.")
+    saved = f"Only the data that is already on {node}" if node else "Its current data"
+    lines.append("Its current data is lost permanently." if accepts_loss else f"{saved} is backed up first.")
     if services:
         lines.append(f"This stops {some(services, 'service')} until the data is back.")
     echo_wrapped(printable(" ".join(lines)), err=True)

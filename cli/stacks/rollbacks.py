@@ -61,6 +61,8 @@ def roll_back_whole_stack(client: Client, name: str, version: int | None, option
         raise click.exceptions.Exit(code)
     number = f"release {deployed['release']}" if "release" in deployed else f"version {deployed['version']}"
     click.echo(f"stack {name} rolled back, now at {number}")
+    if options.wait_s is None:
+        _echo_unverified()
     echo_restore_advice(plan.get("undoing_backups", ()), is_rolled_back=True)
 
 
@@ -85,12 +87,18 @@ def roll_back_services(client: Client, names: Sequence[str], options: RollbackOp
         if not plan:
             _echo_target(service)
         changed.append(service)
+    if options.wait_s is None:
+        _echo_unverified()
     code = 0 if options.wait_s is None else follow_services(client, changed, options.wait_s)
     backups = [backup for service in changed for backup in service.get("rollback", {}).get("undoing_backups", ())]
     backups.sort(key=lambda backup: -backup["release"])  # The oldest one of each volume remains.
     echo_restore_advice([*{backup["volume"]: backup for backup in backups}.values()], is_rolled_back=True)
     if options.wait_s is not None:
         raise click.exceptions.Exit(code)
+
+
+def _echo_unverified() -> None:
+    click.echo("raftyard: did not wait for the replicas; `raftyard status` shows whether they run", err=True)
 
 
 def _plan_service(client: Client, name: str, options: RollbackOptions) -> Answer | None:

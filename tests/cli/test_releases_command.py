@@ -98,6 +98,15 @@ def test_a_rollback_that_fails_does_not_claim_success(shop, command):
     assert "rolled back," not in shop.run(f"{command} 2 --yes", 1).stdout
 
 
+@pytest.mark.parametrize("command", ["stack rollback shop", "service rollback shop_web"])
+@pytest.mark.parametrize("option", ["", "--wait"])
+def test_a_rollback_says_if_it_has_not_waited(shop, command, option):
+    shop.write(web=QUICK | {"image": "app:3"})
+    shop.run("up")
+    said = shop.run(f"{command} --yes {option}").stderr
+    assert ("did not wait for the replicas" in said) == (not option)
+
+
 @needs_git
 def test_a_commit_is_dirty_if_a_tracked_file_differs(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -104,3 +104,9 @@ def test_the_question_names_the_choice_of_the_server_and_its_answer_holds_for_th
     assert "the other choice is backup 11aa22bb" in said and "returns to backup 4bba301e" in said
     with pytest.raises(Failed, match="nothing was changed"):
         confirm_restore(shown, "11aa", [], accepts_loss=True)
+
+
+def test_a_restore_to_a_node_promises_no_backup_of_the_data_on_other_hosts(capsys, monkeypatch):
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\n"))
+    confirm_restore(backups(results=[NEWEST]), None, [], accepts_loss=False, node="node_2")
+    assert "Only the data that is already on node_2 is backed up first." in " ".join(capsys.readouterr().err.split())
