@@ -139,13 +139,15 @@ class Site:
     def ask(self, method: str, path: str, body: Any = None) -> Any:
         return self.cluster.ask(self.clients.reachable[0], method, path, body)
 
+    def _is_updating(self) -> bool:
+        services = [one for one in self.ask("GET", "services")["results"] if "job" not in one["mode"]]
+        return any(one.get("update", {}).get("state") == "updating" for one in services)
+
     def wait_until_well(self) -> None:
         restarted: set[str] = set()
 
         def is_well() -> bool:
-            services = [one for one in self.ask("GET", "services")["results"] if "job" not in one["mode"]]
-            is_updating = any(one.get("update", {}).get("state") == "updating" for one in services)
-            if is_updating or not self.clients.are_served():
+            if self._is_updating() or not self.clients.are_served():
                 return False
             health = self.ask("GET", "health")
             # Replicas fail their health checks whenever their database is away. After the third time, the status
@@ -187,11 +189,15 @@ class Site:
             yield
             for name in [name for report in reports for name in list_waiting(report["events"][0])]:
                 self.ask("POST", f"services/{name}/restart")
-        else:
-            self._release(reports, is_bad=row["kind"] == "bad-release")
+        elif row["kind"] == "bad-release":
+            self._release(reports, is_bad=True)
             yield
-            if row["kind"] == "bad-release":
-                self._release(reports, is_bad=False)
+            self._release(reports, is_bad=False)
+        else:
+            self._release(reports, is_bad=False)
+            # The backup and the migration can take all of WATCH_S before the first replica is replaced.
+            until(lambda: not self._is_updating(), 2 * PATIENCE_S)
+            yield
 
     def _crash(self, stack: str, domains: Iterable[str]) -> None:
         """Kill a stack's containers, and wait for its return. Each stack is rehearsed alone, and all three at once
