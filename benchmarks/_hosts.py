@@ -64,6 +64,7 @@ class Host(Namespaces):
         self.folder = folder / str(number)
         self.folder.mkdir()
         self.engine_url = f"unix://{self.folder}/docker.sock"
+        self._cgroup = f"{folder.parent.name}/{number}"
         self._begin()
 
     def _begin(self) -> None:
@@ -101,12 +102,7 @@ class Host(Namespaces):
         at = self.folder
         words = ["dockerd", "--host", self.engine_url, "--pidfile", f"{at}/docker.pid"]
         words += ["--data-root", f"{at}/docker", "--exec-root", f"{at}/exec"]
-        words += [
-            "--exec-opt",
-            "native.cgroupdriver=cgroupfs",
-            "--cgroup-parent",
-            f"/{at.parent.parent.name}/{at.name}",
-        ]
+        words += ["--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", f"/{self._cgroup}"]
         if "RAFTYARD_ENGINES_ROOT" in os.environ:  # .ci/newest-engines
             words = ["unshare", "--mount", str(Path(__file__).parents[1] / ".ci" / "engines"), "enter", *words]
             # Debian 13's Docker 26 has no option --feature.
@@ -142,9 +138,16 @@ class Host(Namespaces):
     def end(self) -> None:
         """See Namespaces."""
         super().end()
+        self._thaw_containers()
         for process in self._started:
             process.send_signal(signal.SIGCONT)  # nsenter stops when its program does, and does not continue with it.
             process.wait()
+
+    def _thaw_containers(self) -> None:
+        """With cgroup v1, a paused container only dies once it is thawed, and its namespace would never end."""
+        for container in self.folder.glob("docker/containers/*"):
+            with suppress(FileNotFoundError):
+                Path("/sys/fs/cgroup/freezer", self._cgroup, container.name, "freezer.state").write_text("THAWED")
 
 
 def share_processors(programs: int) -> None:
