@@ -96,6 +96,9 @@ REVERTED_FIXES: dict[str, Mutant] = {
     "starts a migration while its database is being replaced": (
         "_list_replaced_dependencies", "if tables.rules <", "if True or tables.rules <", found_in(64),
     ),
+    "replaces a database under a job that has not changed": (
+        "_is_about_to_change", "if service.spec.is_job or", "if True or", found_in(35),
+    ),
     "lets a plain rollback switch to stale data unasked": (
         "needs_confirm", "if not proposal.is_rollback:", 'if proposal.action != "numbered-rollback":', found_in(188),
     ),

@@ -17,6 +17,7 @@ from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
 from ...rollouts.request_failures import is_judged
 from ...state.releases.departures import list_heirs
+from ...state.services.cron import keeps_schedule
 from ...state.services.failed_jobs import find_failed_job
 from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
@@ -163,8 +164,8 @@ def _gather_facts(
 def _add_failed_job(facts: RolloutFacts, source: Source, record: ServiceRecord) -> None:
     state, table = source.state, source.state.service_table()
     service = table.known(record.name)
-    if service.spec.is_cron and service.has_begun and service.template == service.version:
-        return  # A version that has run before keeps its schedule.
+    if keeps_schedule(service):
+        return
     job = find_failed_job(service, table)
     if job is None or job.is_looking or record.is_stopped or not record.spec.replicas:
         return

@@ -126,6 +126,11 @@ def has_waiting_run(tables: ClusterTables, service: Service) -> bool:
     return bool(service.replicas and service.spec.depends_on) and not service.has_begun
 
 
+def keeps_schedule(service: Service) -> bool:
+    """Check whether this is a cron service whose newest version has run before, and so no longer waits for jobs."""
+    return service.spec.is_cron and service.has_begun and service.template == service.version
+
+
 def _with_duration(cron: CronStatus, service: Service) -> CronStatus:
     """Record the duration of the last run, which has completed."""
     ended_ms = max([past.at_ms for past in exit_history.newest(service.history, 1)], default=0)

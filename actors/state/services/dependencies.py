@@ -20,6 +20,7 @@ from .running_jobs import list_awaited_runs, runs_once
 LONGEST_CIRCLE = 50
 """The maximum number of services that are searched for a circular dependency to report."""
 BACKUPS = "the backup before the release"
+IMAGE_CHECK = "the check for newer images"
 
 
 def unmet(service: Service, tables: ClusterTables, most: int | None = None) -> tuple[str, ...]:
@@ -82,10 +83,22 @@ def _may_return_before_steps(service: Service, tables: ClusterTables) -> bool:
 def _unmet_for_first_start(service: Service, tables: ClusterTables) -> tuple[str, ...]:
     """Say which updates a new service or the next run of a job waits for. Neither has replicas to replace, so
     `unmet_for_update` does not hold them back."""
+    if tables.rules < Rules.NEW_DEPENDENCIES_ARE_AWAITED or not service.replicas:
+        return ()
     is_new = not service.has_begun and is_unproven(service)
     is_due = runs_once(service) and not (service.placed or service.done)
-    awaited = _list_replaced_dependencies(service, tables) if service.replicas and (is_new or is_due) else []
-    return tuple([f"{name} to be updated" for name in awaited])
+    if is_due and _may_get_newer_dependency(service, tables):
+        return (IMAGE_CHECK,)
+    return _describe_updates(_list_replaced_dependencies(service, tables)) if is_new or is_due else ()
+
+
+def _may_get_newer_dependency(service: Service, tables: ClusterTables) -> bool:
+    dependencies = [tables.services.find(name) for name in service.spec.depends_on]
+    return any(other is not None and other.is_looking for other in dependencies)
+
+
+def _describe_updates(names: Iterable[str]) -> tuple[str, ...]:
+    return tuple([f"{name} to be updated" for name in dict.fromkeys(names)])
 
 
 def _list_replaced_dependencies(service: Service, tables: ClusterTables) -> list[str]:
@@ -124,10 +137,15 @@ def _list_changing(owner: Service, tables: ClusterTables) -> tuple[str, ...]:
     members = (owner, *steps_of(owner, tables.services))
     if any(member.awaits_backup for member in members):
         return (BACKUPS,)
-    if any(member.is_looking for member in members):
-        return ("the check for newer images",)
-    replaced = [name for name in owner.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
-    return tuple([f"{name} to be updated" for name in replaced])
+    may_change = tables.rules >= Rules.NEW_DEPENDENCIES_ARE_AWAITED and _may_get_newer_dependency(owner, tables)
+    if may_change or any(member.is_looking for member in members):
+        return (IMAGE_CHECK,)
+    return _describe_updates(_list_unstarted_dependencies(owner, tables))
+
+
+def _list_unstarted_dependencies(service: Service, tables: ClusterTables) -> list[str]:
+    """List the dependencies that are being replaced, and whose new replicas have not all started."""
+    return [name for name in service.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
 
 
 def is_in_way_of_step(service: Service, tables: ClusterTables) -> bool:
@@ -176,9 +194,9 @@ def unmet_for_update(service: Service, tables: ClusterTables) -> tuple[str, ...]
         awaited += _list_replaced_dependencies(service, tables)
     if is_updating and has_docker_networks(service.spec):
         # Names lead to containers there, so a program that resolves them once has to start after their replacement.
-        awaited += [name for name in service.spec.depends_on if _is_being_replaced(tables.services.find(name), tables)]
+        awaited += _list_unstarted_dependencies(service, tables)
     runs = list_awaited_runs(tables, service) if service.update is not None and service.update.is_active else ()
-    return (*runs, *jobs, *[f"{name} to be updated" for name in dict.fromkeys(awaited)])
+    return (*runs, *jobs, *_describe_updates(awaited))
 
 
 def _is_being_replaced(service: Service | None, tables: ClusterTables, needed: TaskState = TaskState.STARTING) -> bool:

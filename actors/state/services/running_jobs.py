@@ -13,6 +13,7 @@ from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 from ..tables.tasks import NO_TASKS, Tasks
+from ..tables.versions import is_unproven
 from ..values.changes import Change
 from ..values.task_states import TaskState
 
@@ -30,15 +31,26 @@ def select_outdated_runs(tables: ClusterTables, job: Service) -> Tasks:
 
 def list_awaited_runs(tables: ClusterTables, service: Service) -> tuple[str, ...]:
     """Say which runs have to end before the new version of a service starts, and how to end them."""
+    select = select_runs if _is_about_to_change(tables, service) else select_outdated_runs
     runs = [
         describe_run(job.name, "restart")
-        for job in tables.services.replaced_jobs()
-        if job.departure is None and _would_disturb(service, job) and select_outdated_runs(tables, job)
+        for job in tables.services.placed_jobs()
+        if job.departure is None and _would_disturb(service, job) and select(tables, job)
     ]
     leaving = list_leaving_jobs(tables, service.stack)
     # Any job of the stack may be the same one under a new name.
     runs += [describe_run(job.name, "remove") for job in leaving if runs_once(service) or _would_disturb(service, job)]
     return tuple(runs)
+
+
+def _is_about_to_change(tables: ClusterTables, service: Service) -> bool:
+    """Check whether a deployment or a user's rollback has yet to replace any replica of a running service. Even a job
+    that has not changed may be using it. Restarts and automatic rollbacks are repairs, and do not count."""
+    if service.spec.is_job or service.update is None:
+        return False
+    is_requested = is_unproven(service) or service.update.restored_version is not None
+    replicas = tables.replicas_of(service)
+    return is_requested and bool(replicas.running()) and not replicas.of_version(service.template)
 
 
 def list_leaving_jobs(tables: ClusterTables, stack: str) -> list[Service]:

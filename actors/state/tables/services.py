@@ -516,7 +516,7 @@ class ServiceTable:
         self._limited: dict[int, None] = {}
         self._restarting: dict[int, None] = {}
         self._departing: dict[int, None] = {}
-        self._replaced_jobs: dict[int, None] = {}
+        self._placed_jobs: dict[int, None] = {}
         self.returning: Returning | None = None
         """The cached result of `ClusterTables.returning`. It is cleared when a service that it depends on changes."""
         self.undecided = UndecidedServices()
@@ -561,7 +561,7 @@ class ServiceTable:
             self._limited,
             self._restarting,
             self._departing,
-            self._replaced_jobs,
+            self._placed_jobs,
         )
         for numbers in listed:
             numbers.pop(service.number, None)
@@ -675,9 +675,9 @@ class ServiceTable:
         """Services with replicas that wait for their restart, in the order of creation."""
         return [self.all[number] for number in sorted(self._restarting)] if self._restarting else []
 
-    def replaced_jobs(self) -> list[Service]:
-        """Jobs with replicas whose update is not complete, in the order of creation."""
-        return [self.all[number] for number in sorted(self._replaced_jobs)] if self._replaced_jobs else []
+    def placed_jobs(self) -> list[Service]:
+        """Jobs with replicas and without a schedule, in the order of creation."""
+        return [self.all[number] for number in sorted(self._placed_jobs)] if self._placed_jobs else []
 
     def _watching(self) -> list[Service]:
         return [self.all[number] for number in sorted(self._watched)] if self._watched else []
@@ -698,11 +698,10 @@ class ServiceTable:
             self._limited[service.number] = None
         elif self._limited:
             self._limited.pop(service.number, None)
-        is_replaced = service.update is not None and service.update.completed_ms is None
-        if is_replaced and service.placed and spec.is_job and not service.is_removed:
-            self._replaced_jobs[service.number] = None
-        elif self._replaced_jobs:
-            self._replaced_jobs.pop(service.number, None)
+        if service.placed and spec.is_job and not spec.is_cron and not service.is_removed:
+            self._placed_jobs[service.number] = None
+        elif self._placed_jobs:
+            self._placed_jobs.pop(service.number, None)
         is_restarting = service.held > service.done and not service.is_removed
         if is_restarting or self._restarting:
             self.returning = None

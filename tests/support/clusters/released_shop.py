@@ -74,9 +74,9 @@ class ReleasedShop:
             "worker": service("worker"),
         }
 
-    def deploy(self, services: dict[str, Any]) -> dict[str, Any]:
+    def deploy(self, services: dict[str, Any], *, pull: bool = False) -> dict[str, Any]:
         document = {"services": services, "x-raftyard": {"like_compose": True}}
-        return self.sim.ask(ChangeStack(stack="shop", body=document), "deploy")
+        return self.sim.ask(ChangeStack(stack="shop", body=document, pull=pull), "deploy")
 
     def release(self, release: int, flaw: str = "") -> dict[str, Any]:
         """Deploy a release, and return the final verdict."""

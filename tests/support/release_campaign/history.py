@@ -36,6 +36,8 @@ ROLLBACK_ON_FAILURE_SHARE = 0.3
 """The share of the operators whose `up` has `--rollback-on-failure`."""
 CYCLE_SHARE = 0.5
 """The share of the operators who turn their site off and on again after a failed migration."""
+DATABASE_RELEASE_SHARE = 0.4
+"""The share of the operators who release only their database during a slow migration."""
 _FLAWS = {
     "site": ("crashes", "crashes", "exits before it listens", "hangs", "cannot start", "missing", "errors", "slow"),
     "worker": ("crashes", "cannot start", "missing"),
@@ -90,6 +92,10 @@ def draw_history(seed: int) -> OperatorHistory:
     failures = [number for number, step in enumerate(steps) if ("build", "migration", "crashes") in step.edits]
     if failures and steps[failures[-1]].next_after_s is None and chance.random() < CYCLE_SHARE:
         steps.insert(failures[-1] + 1, Step("cycle_site", (chance.choice(["stop", "scale"]),)))
+    migrations = [number for number, step in enumerate(steps) if ("build", "migration", "slow") in step.edits]
+    if migrations and steps[migrations[-1]].next_after_s and chance.random() < DATABASE_RELEASE_SHARE:
+        interface = steps[migrations[-1]].arguments[0]
+        steps.insert(migrations[-1] + 1, Step("deploy", (interface,), (("build", "db"),)))
     return OperatorHistory(seed, options, tuple(steps))
 
 

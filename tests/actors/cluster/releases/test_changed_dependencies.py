@@ -78,3 +78,80 @@ def test_a_client_does_not_wait_for_an_update_whose_job_has_failed():
             shop.follow(shop.deploy(services))
         shop.wait(5)
         assert (shop.running("web"), shop.running("worker")) == ({1}, {2})
+
+
+def begin_long_migration(shop, release):
+    services = with_database(shop, release, "migrate") | {"db": with_database(shop, 1, "migrate")["db"]}
+    services["migrate"]["x-raftyard"]["simulate"]["run_s"] = 30
+    shop.deploy(services)
+    shop.wait(15)
+    assert shop.running("migrate") == {release}
+    return services
+
+
+@pytest.mark.parametrize("release", [1, 2])
+def test_a_release_of_the_database_alone_waits_for_a_running_job(release):
+    with released_shop() as shop:
+        if release == 2:
+            shop.follow(shop.deploy(with_database(shop, 1, "migrate")))
+        services = begin_long_migration(shop, release)
+        services["db"]["image"] = "db:3"
+        changed = shop.deploy(services)
+        shop.wait(5)
+        assert (shop.running("migrate"), shop.running("db")) == ({release}, {1})
+        assert shop.follow(changed)["state"] == "succeeded"
+        assert (shop.running("web"), shop.running("db")) == ({release}, {3})
+
+
+def test_the_advised_restart_of_the_job_lets_the_database_change_first():
+    with released_shop() as shop:
+        services = begin_long_migration(shop, 1)
+        services["db"]["image"] = "db:3"
+        first_task = shop.next_task()
+        shop.deploy(services)
+        shop.wait(1)
+        assert "raftyard service restart shop_migrate" in shop.sim.inside.state().unmet_for_update("shop_db")[0]
+        shop.sim.ask(RestartService(service="shop_migrate"), "restart")
+        shop.wait(12)
+        assert shop.started_since(first_task) == [("db", 3), ("migrate", 1)]
+
+
+def test_a_restart_of_the_database_does_not_wait_for_an_unchanged_job():
+    with released_shop() as shop:
+        begin_long_migration(shop, 1)
+        shop.sim.ask(RestartService(service="shop_db"), "restart")
+        shop.wait(3)
+        assert shop.started.count(("db", 1)) == 2
+
+
+@pytest.mark.parametrize("subject", ["", "db"])
+def test_a_rollback_of_the_database_waits_for_an_unchanged_job(subject):
+    with released_shop() as shop:
+        services = begin_long_migration(shop, 1)
+        for image in ("db:1", "db:3"):
+            services["db"]["image"] = image
+            shop.follow(shop.deploy(services))
+        shop.sim.ask(RestartService(service="shop_migrate"), "restart")
+        shop.wait(3)
+        changed = shop.begin_rollback(subject)
+        shop.wait(5)
+        assert (shop.running("migrate"), shop.running("db")) == ({1}, {3})
+        assert shop.follow(changed)["state"] == "succeeded"
+        assert shop.running("db") == {1}
+
+
+@pytest.mark.parametrize("is_newer", [False, True])
+def test_a_job_waits_while_the_image_of_its_database_is_pulled(is_newer, monkeypatch):
+    with released_shop() as shop:
+        first = with_database(shop, 1, "migrate")
+        shop.follow(shop.deploy(first))
+        engine = shop.hosts[0].engine
+        durations_ms = {("pull", "db:1"): 8_000}
+        monkeypatch.setattr(engine, "_takes_ms", lambda step: durations_ms.get((step.kind, step.image), 5))
+        if is_newer:
+            engine.images.registry.publish("db:1")
+        first_task = shop.next_task()
+        changed = shop.deploy(with_database(shop, 2, "migrate") | {"db": first["db"]}, pull=True)
+        check_waits_for_database(shop, changed, "migrate", 2)
+        order = [name for name, _ in shop.started_since(first_task) if name != "worker"]
+        assert order == ["db"] * is_newer + ["migrate", "web"]

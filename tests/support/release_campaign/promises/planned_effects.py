@@ -74,6 +74,8 @@ class EffectsArePlanned(PromiseChecker):
         if role in JOBS:
             self.require(service in self._list_planned(), f"the job {service} runs, but was in no plan")
             self._check_database_of_job(container)
+        elif role == "db":
+            self._check_jobs_of_database(container)
         if role in self._dropped_jobs:
             self.require(self._has_consent(role, JOB_RETURNS), f"the removed job {service} runs again unasked")
             self._dropped_jobs.remove(role)
@@ -91,6 +93,19 @@ class EffectsArePlanned(PromiseChecker):
         for service, image in changes[0].images.items():
             if role_of(service) == "db" and world.builds[image].is_sound and world.disturbed_s < changes[0].began_s:
                 self.require(image in started, f"the job {job.service} has started before {image}")
+
+    def _check_jobs_of_database(self, db: SeenContainer) -> None:
+        """The next deployment must not replace a working database under a job."""
+        world, changes = self.world, self._plans.changes
+        if len(changes) != 2 or any(change.verb != "deploy" for change in changes):
+            return
+        first, second = changes
+        before = first.images.get(db.service)
+        if before in (None, db.program.image) or not world.builds[before].is_sound:
+            return
+        if world.disturbed_s < first.began_s and second.images.get(db.service) == db.program.image:
+            jobs = [job for job in world.list_running() if job.role in JOBS and job.started_s < second.began_s]
+            self.require(not jobs, f"{db.service} was replaced under a running job")
 
     def _check_end_of_job(self, job: SeenContainer) -> None:
         """Half of a migration is damaged data, and no plan has a danger for that."""
