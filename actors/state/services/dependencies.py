@@ -15,7 +15,7 @@ from ..tables.version_that_ran import BY_STEP, has_older_to_start
 from ..tables.versions import is_unproven
 from ..values.task_states import TaskState
 from .failed_jobs import find_failed_job
-from .running_jobs import list_awaited_runs, runs_once
+from .running_jobs import list_awaited_runs, list_needs, runs_once
 
 LONGEST_CIRCLE = 50
 """The maximum number of services that are searched for a circular dependency to report."""
@@ -93,7 +93,7 @@ def _unmet_for_first_start(service: Service, tables: ClusterTables) -> tuple[str
 
 
 def _may_get_newer_dependency(service: Service, tables: ClusterTables) -> bool:
-    dependencies = [tables.services.find(name) for name in service.spec.depends_on]
+    dependencies = [tables.services.find(name) for name, _ in list_needs(tables, service)]
     return any(other is not None and other.is_looking for other in dependencies)
 
 
@@ -107,7 +107,7 @@ def _list_replaced_dependencies(service: Service, tables: ClusterTables) -> list
     if tables.rules < Rules.NEW_DEPENDENCIES_ARE_AWAITED:
         return []
     replaced = []
-    for name, condition in service.spec.depends_on.items():
+    for name, condition in list_needs(tables, service):
         other = tables.services.find(name)
         if other is None or not (condition == "healthy" or runs_once(service)):
             continue

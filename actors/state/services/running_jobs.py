@@ -11,9 +11,9 @@ from __future__ import annotations
 from ..rules import Rules
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service
+from ..tables.services import Service, list_jobs
 from ..tables.tasks import NO_TASKS, Tasks
-from ..tables.versions import is_unproven
+from ..tables.versions import is_like_current
 from ..values.changes import Change
 from ..values.task_states import TaskState
 
@@ -31,26 +31,31 @@ def select_outdated_runs(tables: ClusterTables, job: Service) -> Tasks:
 
 def list_awaited_runs(tables: ClusterTables, service: Service) -> tuple[str, ...]:
     """Say which runs have to end before the new version of a service starts, and how to end them."""
+    if not service.spec.is_job and not tables.replicas_of(service).running():
+        return ()  # A job cannot be using it, and may be waiting for this very update.
     select = select_runs if _is_about_to_change(tables, service) else select_outdated_runs
     runs = [
         describe_run(job.name, "restart")
         for job in tables.services.placed_jobs()
-        if job.departure is None and _would_disturb(service, job) and select(tables, job)
+        if job.departure is None and _would_disturb(tables, service, job) and select(tables, job)
     ]
-    leaving = list_leaving_jobs(tables, service.stack)
-    # Any job of the stack may be the same one under a new name.
-    runs += [describe_run(job.name, "remove") for job in leaving if runs_once(service) or _would_disturb(service, job)]
+    for job in list_leaving_jobs(tables, service.stack):
+        # Any job of the stack may be the same one under a new name.
+        if runs_once(service) or _would_disturb(tables, service, job):
+            runs.append(describe_run(job.name, "remove"))
     return tuple(runs)
 
 
 def _is_about_to_change(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a deployment or a user's rollback has yet to replace any replica of a running service. Even a job
-    that has not changed may be using it. Restarts and automatic rollbacks are repairs, and do not count."""
+    """Check whether a deployment or a user's rollback has yet to replace any replica of a service. Even a job that
+    has not changed may be using it. Restarts and automatic rollbacks are repairs, and do not count."""
     if service.spec.is_job or service.update is None:
         return False
-    is_requested = is_unproven(service) or service.update.restored_version is not None
+    is_automatic = service.update.state == "rollback_started" and service.update.restored_version is None
     replicas = tables.replicas_of(service)
-    return is_requested and bool(replicas.running()) and not replicas.of_version(service.template)
+    if is_automatic or replicas.of_version(service.template):
+        return False
+    return not all(is_like_current(service, template) for template in replicas.version_numbers())
 
 
 def list_leaving_jobs(tables: ClusterTables, stack: str) -> list[Service]:
@@ -69,13 +74,28 @@ def describe_run(job: str, ending_command: str) -> str:
     return f"the running job {job} to finish (to end it now: raftyard service {ending_command} {job})"
 
 
-def _would_disturb(service: Service, job: Service) -> bool:
+def list_needs(tables: ClusterTables, service: Service) -> list[tuple[str, str]]:
+    """List the (service, condition) pairs of a service's dependencies. A job also needs the servers of the jobs before
+    it, because files often name the database only in the first job of a chain."""
+    needs = [*service.spec.depends_on.items()]
+    seen = set()
+    earlier = list_jobs(service, tables.services) if runs_once(service) else []
+    while earlier:
+        job = earlier.pop()
+        if job.name not in seen:
+            seen.add(job.name)
+            needs += [(name, condition) for name, condition in job.spec.depends_on.items() if condition != "completed"]
+            earlier += list_jobs(job, tables.services)
+    return needs
+
+
+def _would_disturb(tables: ClusterTables, service: Service, job: Service) -> bool:
     if service is job:
         return True
     if service.spec.is_cron or is_temporary(service.spec):
         return False
     is_sibling = bool(job.spec.pre_start_of) and job.spec.pre_start_of == service.spec.pre_start_of
-    return is_sibling or service.name in job.spec.depends_on
+    return is_sibling or service.name in dict(list_needs(tables, job))
 
 
 def interrupt_runs(tables: ClusterTables, change: Change, job: Service) -> None:

@@ -6,7 +6,7 @@ Every change to a service gets a new number, even a restart. `--to-version` refe
 from __future__ import annotations
 
 from ..rules import Rules
-from ..specs.service import ServiceSpec
+from ..specs.service import ServiceSpec, is_same_template
 from ..values.records import ServiceRecord
 from ..values.releases import Origin, Version
 from .services import Service
@@ -35,6 +35,13 @@ def pinned_images(service: Service) -> dict[int, str]:
 def older_templates(service: Service) -> dict[int, ServiceSpec]:
     """Return the replaced templates that replicas may still have, by their numbers."""
     return dict(service.templates)
+
+
+def is_like_current(service: Service, template: int) -> bool:
+    """Check whether an older template has the same settings and image as the current one, as after a restart."""
+    spec = older_templates(service).get(template)
+    is_same_image = pinned_image(service, template) == service.next_image
+    return spec is not None and is_same_template(spec, service.spec) and is_same_image
 
 
 def previous_template(service: Service) -> int:

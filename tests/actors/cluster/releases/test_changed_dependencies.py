@@ -103,6 +103,50 @@ def test_a_release_of_the_database_alone_waits_for_a_running_job(release):
         assert (shop.running("web"), shop.running("db")) == ({release}, {3})
 
 
+def test_a_file_that_takes_back_the_change_of_the_database_waits_for_the_job():
+    with released_shop() as shop:
+        first, second = [with_database(shop, release, "migrate") for release in (1, 2)]
+        shop.follow(shop.deploy(first))
+        second["migrate"]["x-raftyard"]["simulate"]["run_s"] = 40
+        shop.deploy(second)
+        shop.wait(20)
+        changed = shop.deploy(second | {"db": first["db"]})
+        shop.wait(5)
+        assert (shop.running("migrate"), shop.running("db")) == ({2}, {2})
+        assert shop.follow(changed)["state"] == "succeeded"
+
+
+@pytest.mark.parametrize("after_s", [12, 30], ids=["during the first job", "during the second"])
+def test_the_second_job_of_a_chain_needs_the_database_of_the_first(after_s):
+    with released_shop() as shop:
+        services = with_database(shop, 1, "migrate")
+        services["migrate"]["x-raftyard"]["simulate"]["run_s"] = 15
+        services["seed"] = services["migrate"] | {"depends_on": services["web"]["depends_on"]}
+        services["web"]["depends_on"] = {"seed": {"condition": "service_completed_successfully"}}
+        shop.deploy(services)
+        shop.wait(after_s)
+        services["db"]["image"] = "db:3"
+        shop.deploy(services)
+        for _ in range(45):
+            shop.wait(1)
+            assert shop.sim.inside.state().running_count("shop_db") or not shop.running("seed")
+        assert (shop.running("web"), shop.running("db")) == ({1}, {3})
+
+
+def test_a_rollback_repairs_the_database_that_a_job_is_waiting_for():
+    with released_shop() as shop:
+        first, second = [with_database(shop, release, "worker") for release in (1, 2)]
+        first["migrate"]["depends_on"] = second["migrate"]["depends_on"] = ["db"]
+        shop.follow(shop.deploy(first))
+        second["migrate"]["x-raftyard"]["simulate"]["run_s"] = 9_000
+        second["db"]["x-raftyard"]["simulate"]["start_s"] = 9_000
+        shop.deploy(second)
+        shop.wait(10)
+        shop.begin_rollback()
+        shop.wait(5)
+        assert (shop.running("migrate"), shop.running("db")) == ({2}, {1})
+
+
 def test_the_advised_restart_of_the_job_lets_the_database_change_first():
     with released_shop() as shop:
         services = begin_long_migration(shop, 1)
