@@ -39,10 +39,10 @@ def list_awaited_runs(tables: ClusterTables, service: Service) -> tuple[str, ...
         for job in tables.services.placed_jobs()
         if job.departure is None and _would_disturb(tables, service, job) and select(tables, job)
     ]
-    for job in list_leaving_jobs(tables, service.stack):
-        # Any job of the stack may be the same one under a new name.
-        if runs_once(service) or _would_disturb(tables, service, job):
-            runs.append(describe_run(job.name, "remove"))
+    leaving = list_leaving_jobs(tables, service.stack)
+    # Any job of the stack may be the same one under a new name.
+    disturbed = [job for job in leaving if runs_once(service) or _would_disturb(tables, service, job)]
+    runs += [describe_run(job.name, "remove") for job in disturbed]
     return tuple(runs)
 
 
