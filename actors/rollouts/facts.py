@@ -100,6 +100,9 @@ class RolloutFacts(TypedDict):
     versions: NotRequired[Versions]
     is_held: NotRequired[bool]
     """Whether its new replicas wait for another service."""
+    has_newer_dependency: NotRequired[bool]
+    """For a job that is retried: whether its last crash came before the end of an update of a server that it needs.
+    That update may be the fix, so only the next run counts."""
     failed_job: NotRequired[str]
     """The failed job that its new replicas, or its next scheduled runs, wait for."""
     is_returning: NotRequired[bool]

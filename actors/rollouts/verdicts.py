@@ -31,7 +31,7 @@ _OF_REPLACED = ("port-closed", "start-command-failed")
 _OF_CLIENTS = (*_NOT_LISTENING, "requests-fail")
 """Until the replicas are ready, these problems may belong to the old replicas."""
 _OF_RUNS = ("failed", "crashing")
-"""Problems of a cron service's last run, which a change of the service does not affect."""
+"""Problems of the last run of a job or a cron service, which may say nothing about a change."""
 _AWAITED = dict.fromkeys(_NOT_LISTENING, "not listening yet") | {
     "guard-pending": "waiting until all hosts have its guards",
     "certificate-pending": "waiting for its certificate",
@@ -136,8 +136,8 @@ class Rollout:
         """Select the problems that prevent success. Problems from before the change are ignored, because they may be
         out of date."""
         age_s = max(facts["age_s"], self.judged_s - self._began_s)
-        is_cron = facts["service"]["mode"] == "cron"
-        ignored = (*_OF_UPDATES, *(() if is_ready else _OF_CLIENTS), *(_OF_RUNS if is_cron else ()))
+        has_old_runs = facts["service"]["mode"] == "cron" or facts.get("has_newer_dependency")
+        ignored = (*_OF_UPDATES, *(() if is_ready else _OF_CLIENTS), *(_OF_RUNS if has_old_runs else ()))
         ignored += _OF_REPLACED if update_state(facts["service"]) == "updating" else ()
         return [
             problem
@@ -257,6 +257,8 @@ def _find_failure(facts: RolloutFacts, problems: list[ProblemView]) -> Failure |
         return failure("first-start-failed", f"{name} exited during its first start.", "first-start-failed")
     if state.endswith("paused") and decode(message, PausedByRequest):
         return failure("paused", f"The update of {name} was paused by request. Resume it, or roll it back.")
+    if facts.get("has_newer_dependency"):
+        return None
     if service["mode"] in JOBS and (service["given_up"] or state == "paused"):
         kinds = ("update-failed", "not-allowed", "cannot-start", *_OF_RUNS)
         return failure("job-failed", f"The job {name} failed.", *kinds)

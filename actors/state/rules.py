@@ -252,3 +252,5 @@ class Rules(IntEnum):
     only starts again with the version that failed (`services/failed_jobs.py`)."""
     NEW_DEPENDENCIES_ARE_AWAITED = 19
     """A new version waits for the replacement of the dependencies that it needs (`services/dependencies.py`)."""
+    RETRIED_JOBS_SUCCEED = 19
+    """The paused update of a job continues once a retry has succeeded (`services/jobs.py`)."""

@@ -19,6 +19,7 @@ from ...rollouts.request_failures import is_judged
 from ...state.releases.departures import list_heirs
 from ...state.services.cron import keeps_schedule
 from ...state.services.failed_jobs import find_failed_job
+from ...state.services.running_jobs import list_needs, runs_once
 from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
@@ -134,6 +135,8 @@ def _gather_facts(
         facts["is_held"] = True
     if facts.get("is_held") or (record.spec.is_cron and record.template != record.version):
         _add_failed_job(facts, source, record)
+    if has_crashed and _has_newer_dependency(source, name):
+        facts["has_newer_dependency"] = True
     if record.spec.is_job and state.has_outdated_runs(name):
         facts["ending_command"] = command_line("service", "restart", name, cluster=source.cluster)
     if record.update is not None and record.replacement.has_canary:
@@ -173,6 +176,17 @@ def _add_failed_job(facts: RolloutFacts, source: Source, record: ServiceRecord) 
     is_blocked = bool(state.unmet(record.name)) or state.template_to_start(record.name) is None
     if not is_blocked and state.running_count(record.name) < record.replicas:
         facts["is_returning"] = True
+
+
+def _has_newer_dependency(source: Source, name: str) -> bool:
+    table = source.state.service_table()
+    job = table.known(name)
+    if not runs_once(job) or job.done:
+        return False
+    [crash] = source.state.history(name, 1)
+    needed = [table.find(other) for other, _ in list_needs(job, table)]
+    updates = [other.update for other in needed if other and other.update and not other.spec.is_job]
+    return any(update.is_active or (update.completed_ms or 0) > crash.at_ms for update in updates)
 
 
 def _add_evidence(facts: RolloutFacts, source: Source, record: ServiceRecord, log_index: int) -> None:

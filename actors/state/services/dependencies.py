@@ -93,7 +93,7 @@ def _unmet_for_first_start(service: Service, tables: ClusterTables) -> tuple[str
 
 
 def _may_get_newer_dependency(service: Service, tables: ClusterTables) -> bool:
-    dependencies = [tables.services.find(name) for name, _ in list_needs(tables, service)]
+    dependencies = [tables.services.find(name) for name, _ in list_needs(service, tables.services)]
     return any(other is not None and other.is_looking for other in dependencies)
 
 
@@ -107,7 +107,7 @@ def _list_replaced_dependencies(service: Service, tables: ClusterTables) -> list
     if tables.rules < Rules.NEW_DEPENDENCIES_ARE_AWAITED:
         return []
     replaced = []
-    for name, condition in list_needs(tables, service):
+    for name, condition in list_needs(service, tables.services):
         other = tables.services.find(name)
         if other is None or not (condition == "healthy" or runs_once(service)):
             continue

@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING
 from ..rules import Rules
 from ..tables import exit_history, restarts
 from ..tables.exit_history import EXITS_KEPT, Exit
-from ..tables.services import Service, jobs_under_way
+from ..tables.services import Service, is_completed, jobs_under_way
 from ..tables.tasks import Tasks
 from ..tables.versions import is_unproven
 from ..values.changes import Change
 from ..values.task_states import TaskState
 from . import served, updates
+from .failed_jobs import has_failed
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
@@ -31,6 +32,15 @@ def withdraw_waiting_updates(tables: ClusterTables, change: Change, job: Service
             updates.roll_back(service, change, tables.clock_ms, keeps_count=True)
             tables.suspect((service.number,))
             tables.services.settle(service)
+
+
+def resume_if_completed(tables: ClusterTables, change: Change, job: Service, ended: Tasks) -> None:
+    """Resume the update of a job that failed at first, and has now succeeded on a retry."""
+    if tables.rules < Rules.RETRIED_JOBS_SUCCEED or not job.spec.is_job or not has_failed(job):
+        return
+    if is_completed(job) and ended.of_version(job.template):
+        updates.go_on(job, change, tables.clock_ms)
+        tables.services.settle(job)
 
 
 def overdue(service: Service, tables: ClusterTables, now_ms: int) -> Tasks:

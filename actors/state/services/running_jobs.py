@@ -11,7 +11,7 @@ from __future__ import annotations
 from ..rules import Rules
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service, list_jobs
+from ..tables.services import Service, ServiceTable, list_jobs
 from ..tables.tasks import NO_TASKS, Tasks
 from ..tables.versions import is_like_current
 from ..values.changes import Change
@@ -74,18 +74,18 @@ def describe_run(job: str, ending_command: str) -> str:
     return f"the running job {job} to finish (to end it now: raftyard service {ending_command} {job})"
 
 
-def list_needs(tables: ClusterTables, service: Service) -> list[tuple[str, str]]:
+def list_needs(service: Service, services: ServiceTable) -> list[tuple[str, str]]:
     """List the (service, condition) pairs of a service's dependencies. A job also needs the servers of the jobs before
     it, because files often name the database only in the first job of a chain."""
-    needs = [*service.spec.depends_on.items()]
+    needs: list[tuple[str, str]] = [*service.spec.depends_on.items()]
     seen = set()
-    earlier = list_jobs(service, tables.services) if runs_once(service) else []
+    earlier = list_jobs(service, services) if runs_once(service) else []
     while earlier:
         job = earlier.pop()
         if job.name not in seen:
             seen.add(job.name)
             needs += [(name, condition) for name, condition in job.spec.depends_on.items() if condition != "completed"]
-            earlier += list_jobs(job, tables.services)
+            earlier += list_jobs(job, services)
     return needs
 
 
@@ -95,7 +95,7 @@ def _would_disturb(tables: ClusterTables, service: Service, job: Service) -> boo
     if service.spec.is_cron or is_temporary(service.spec):
         return False
     is_sibling = bool(job.spec.pre_start_of) and job.spec.pre_start_of == service.spec.pre_start_of
-    return is_sibling or service.name in dict(list_needs(tables, job))
+    return is_sibling or service.name in dict(list_needs(job, tables.services))
 
 
 def interrupt_runs(tables: ClusterTables, change: Change, job: Service) -> None:

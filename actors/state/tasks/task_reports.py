@@ -90,6 +90,7 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
         host_faults.excuse_failures(tables, service, failed[mine & is_early])
         failures = updates.failures_among(failed[mine & is_early], service, tables.rules)
         _record(tables, service, failed[mine], (were_running * age_ms)[mine])
+        jobs.resume_if_completed(tables, change, service, failed[mine])
         has_lasted = service.update is None and not service.spec.is_job and bool((mine & ~is_early).any())
         if has_lasted or (service.spec.is_job and is_completed(service) and not service.is_paused):
             served.mark_served(service)

@@ -199,3 +199,30 @@ def test_a_job_waits_while_the_image_of_its_database_is_pulled(is_newer, monkeyp
         check_waits_for_database(shop, changed, "migrate", 2)
         order = [name for name, _ in shop.started_since(first_task) if name != "worker"]
         assert order == ["db"] * is_newer + ["migrate", "web"]
+
+
+@pytest.mark.parametrize("is_fixed", [False, True])
+@pytest.mark.parametrize("is_first", [False, True])
+def test_a_retried_job_is_judged_by_its_runs_on_the_new_database(is_first, is_fixed):
+    with released_shop() as shop:
+        if not is_first:
+            shop.follow(shop.deploy(with_database(shop, 0, "migrate")))
+        services = with_database(shop, 1, "migrate")
+        services["migrate"] |= {"restart": "on-failure", "x-raftyard": {"simulate": {"run_s": 3}}}
+        engine, wait = shop.hosts[0].engine, shop.wait
+
+        def wait_and_crash(seconds):
+            wait(seconds)
+            for seen in engine.seen():
+                if (seen.service, seen.state) == ("shop_migrate", "running") and shop.running("db") != {2}:
+                    engine._end(engine._replicas[seen.id], 1, "connection refused")
+
+        shop.wait = wait_and_crash
+        assert shop.follow(shop.deploy(services))["state"] == "failed"
+        while not shop.running("migrate"):
+            wait(0.25)
+        services["db"]["image"] = "db:2" if is_fixed else "db:3"
+        assert shop.follow(shop.deploy(services))["state"] == ("succeeded" if is_fixed else "failed")
+        if is_fixed:
+            assert "failed" not in [verdict["state"] for verdict in shop.verdicts]
+            assert not shop.problems()
