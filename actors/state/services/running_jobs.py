@@ -31,19 +31,15 @@ def select_outdated_runs(tables: ClusterTables, job: Service) -> Tasks:
 
 def list_awaited_runs(tables: ClusterTables, service: Service) -> tuple[str, ...]:
     """Say which runs have to end before the new version of a service starts, and how to end them."""
+    jobs = [job for job in tables.services.placed_jobs() if _would_disturb(tables, service, job)]
+    if not jobs:
+        return ()
     if not service.spec.is_job and not tables.replicas_of(service).running():
         return ()  # A job cannot be using it, and may be waiting for this very update.
     select = select_runs if _is_about_to_change(tables, service) else select_outdated_runs
-    runs = [
-        describe_run(job.name, "restart")
-        for job in tables.services.placed_jobs()
-        if job.departure is None and _would_disturb(tables, service, job) and select(tables, job)
-    ]
-    leaving = list_leaving_jobs(tables, service.stack)
-    # Any job of the stack may be the same one under a new name.
-    disturbed = [job for job in leaving if runs_once(service) or _would_disturb(tables, service, job)]
-    runs += [describe_run(job.name, "remove") for job in disturbed]
-    return tuple(runs)
+    staying = [describe_run(job.name, "restart") for job in jobs if job.departure is None and select(tables, job)]
+    leaving = [describe_run(job.name, "remove") for job in jobs if job.departure and select_runs(tables, job)]
+    return (*staying, *leaving)
 
 
 def _is_about_to_change(tables: ClusterTables, service: Service) -> bool:
@@ -94,6 +90,8 @@ def _would_disturb(tables: ClusterTables, service: Service, job: Service) -> boo
         return True
     if service.spec.is_cron or is_temporary(service.spec):
         return False
+    if job.departure is not None and job.stack == service.stack and runs_once(service):
+        return True  # It may be the same job under a new name.
     is_sibling = bool(job.spec.pre_start_of) and job.spec.pre_start_of == service.spec.pre_start_of
     return is_sibling or service.name in dict(list_needs(job, tables.services))
 
