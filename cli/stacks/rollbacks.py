@@ -98,7 +98,7 @@ def roll_back_services(client: Client, names: Sequence[str], options: RollbackOp
 
 
 def _echo_unverified() -> None:
-    click.echo("raftyard: did not wait for the replicas; `raftyard status` shows whether they run", err=True)
+    click.echo("raftyard: did not wait for the replicas; `raftyard status` shows whether they are running", err=True)
 
 
 def _plan_service(client: Client, name: str, options: RollbackOptions) -> Answer | None:

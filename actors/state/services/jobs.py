@@ -1,4 +1,4 @@
-"""Jobs: their time limit, and the wait of a service's new version for the jobs that it depends on."""
+"""Jobs: their time limit, their retries, and the wait of a service's new version for the jobs that it depends on."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, ServiceTable, list_jobs
 from ..tables.tasks import NO_TASKS, Tasks
-from ..tables.versions import is_like_current
+from ..tables.versions import is_like_current, older_templates
 from ..values.changes import Change
 from ..values.task_states import TaskState
 
@@ -51,7 +51,8 @@ def _is_about_to_change(tables: ClusterTables, service: Service) -> bool:
     replicas = tables.replicas_of(service)
     if is_automatic or replicas.of_version(service.template):
         return False
-    return not all(is_like_current(service, template) for template in replicas.version_numbers())
+    in_use = [(template, spec) for template, spec in older_templates(service).items() if replicas.of_version(template)]
+    return not all(is_like_current(service, template, spec) for template, spec in in_use)
 
 
 def list_leaving_jobs(tables: ClusterTables, stack: str) -> list[Service]:

@@ -21,7 +21,7 @@ from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
 from ..tables.pre_start import steps_of
 from ..tables.services import Service, UpdateStatus, is_completed, jobs_under_way, with_count_of
 from ..tables.tasks import Tasks
-from ..tables.versions import is_unproven, pinned_image, remember_image
+from ..tables.versions import is_like_current, is_unproven, pinned_image, remember_image
 from ..values.changes import Change
 from ..values.records import Listening, ServiceRecord
 from ..values.task_states import TaskState
@@ -191,8 +191,7 @@ def _is_undone_on_failure(service: Service, rules: int) -> bool:
         return update.previous_ran or served.has_way_back(service)
     if not update.previous_ran:
         return False  # It is no use to return to a version that was not running.
-    template, spec = service.previous
-    is_restart = is_same_template(spec, service.spec) and pinned_image(service, template) == pinned_image(service)
+    is_restart = is_like_current(service, *service.previous)
     return replacement.has_canary or not is_restart
 
 

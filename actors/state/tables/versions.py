@@ -37,11 +37,9 @@ def older_templates(service: Service) -> dict[int, ServiceSpec]:
     return dict(service.templates)
 
 
-def is_like_current(service: Service, template: int) -> bool:
+def is_like_current(service: Service, template: int, spec: ServiceSpec) -> bool:
     """Check whether an older template has the same settings and image as the current one, as after a restart."""
-    spec = older_templates(service).get(template)
-    is_same_image = pinned_image(service, template) == service.next_image
-    return spec is not None and is_same_template(spec, service.spec) and is_same_image
+    return is_same_template(spec, service.spec) and pinned_image(service, template) == pinned_image(service)
 
 
 def previous_template(service: Service) -> int:
