@@ -11,6 +11,7 @@ from __future__ import annotations
 from ..rules import Rules
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables
+from ..tables.notices import notice_of
 from ..tables.services import Service, ServiceTable, list_jobs
 from ..tables.tasks import NO_TASKS, Tasks
 from ..tables.versions import is_like_current, older_templates
@@ -19,10 +20,13 @@ from ..values.task_states import TaskState
 
 
 def select_runs(tables: ClusterTables, job: Service) -> Tasks:
-    """Select the replicas of a job that have started. Those on nodes that are down cannot be waited for."""
+    """Select the replicas of a job that may have started. Those on nodes that are down cannot be waited for."""
     if not runs_once(job) or tables.rules < Rules.RUNNING_JOBS_FINISH:
         return NO_TASKS
-    return tables.replicas_of(job).on(tables.nodes.ready).at_least(TaskState.STARTING)
+    # A host only reports a start afterwards, so a ready replica counts, unless a notice says what holds it up.
+    is_held_up = notice_of(job, tables, tables.clock_ms) is not None
+    first_state = TaskState.STARTING if is_held_up else TaskState.READY
+    return tables.replicas_of(job).on(tables.nodes.ready).at_least(first_state)
 
 
 def select_outdated_runs(tables: ClusterTables, job: Service) -> Tasks:

@@ -4,6 +4,8 @@ import pytest
 from released_shop import released_shop
 
 from raftyard.actors.requests import RestartService
+from raftyard.actors.runtimes.simulated.runtime import EngineFaults
+from raftyard.actors.state.values.task_states import TaskState
 
 pytestmark = pytest.mark.slow
 
@@ -226,3 +228,18 @@ def test_a_retried_job_is_judged_by_its_runs_on_the_new_database(is_first, is_fi
         if is_fixed:
             assert "failed" not in [verdict["state"] for verdict in shop.verdicts]
             assert not shop.problems()
+
+
+def test_a_rollback_waits_for_a_job_whose_start_has_not_been_reported_yet():
+    with released_shop() as shop:
+        shop.follow(shop.deploy(with_database(shop, 1, "migrate")))
+        services = with_database(shop, 2, "migrate")
+        services["migrate"]["x-raftyard"]["simulate"]["run_s"] = 30
+        shop.hosts[0].engine.faults = EngineFaults(call_ms=300)
+        shop.deploy(services)
+        while not shop.sim.inside.state().desired_tasks("shop_migrate").at_least(TaskState.READY):
+            shop.sim.wait(0.05)
+        changed = shop.begin_rollback()
+        shop.wait(10)
+        assert (shop.running("migrate"), shop.running("db")) == ({2}, {2})
+        assert shop.follow(changed)["state"] == "succeeded"
