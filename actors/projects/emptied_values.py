@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect_left
 
 _MARKER = re.compile(r"raftyardunset(\d{1,6})x")
 _WORD = re.compile(r"\w+")
@@ -28,12 +29,12 @@ def variables_with_values(pattern: str, text: str) -> set[int]:
         neighbors.append(number)
         if not right.strip():
             continue  # Nothing separates it from the next variable.
-        for context in (_without_spaces(left), _through_first_word(left[::-1])[::-1]):
-            if (start := compact.find(context, position)) >= 0:
-                position = start + len(context)
-                if compact.find(_through_first_word(right), position) > position:
-                    with_values.update(neighbors)
-                break
+        context = _find_longest_ending(_without_spaces(left), compact, position)
+        nearest_word = _through_first_word(left[::-1])
+        if len(context) >= len(nearest_word):
+            position = compact.index(context, position) + len(context)
+            if compact.find(_through_first_word(right), position) > position:
+                with_values.update(neighbors)
         left = right
         neighbors = []
     return with_values
@@ -57,6 +58,12 @@ def has_only_lost_words(before: str, after: str) -> bool:
     old, new = _WORD.findall(before), _WORD.findall(after)
     remaining = iter(old)
     return len(new) < len(old) and all(word in remaining for word in new)
+
+
+def _find_longest_ending(part: str, text: str, position: int) -> str:
+    """Return the longest ending of `part` that occurs in `text` from `position` on."""
+    start = bisect_left(range(len(part)), True, key=lambda cut: text.find(part[cut:], position) >= 0)
+    return part[start:]
 
 
 def _through_first_word(text: str) -> str:
