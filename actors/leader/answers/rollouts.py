@@ -24,6 +24,7 @@ from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
+from ...state.tables.pre_start import steps_of
 from ...state.tables.services import Service
 from ...state.tables.versions import earlier_specs, previous_template
 from ...state.values import releases
@@ -68,13 +69,16 @@ def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
 def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFacts | None]:
     parts = [text.split(" ", 2) for text in question.names]
     changes = {name: (int(version), int(log_index)) for version, log_index, name in parts}
+    is_single = len(changes) == 1
+    for step in _list_changed_steps(source, changes):
+        changes.setdefault(step.name, (step.version, step.updated_index))
 
     @cache
     def list_undoable(stack: str, log_index: int) -> list[str]:
         if question.name == WITHOUT_ROLLBACK:
             return []
         # Several services only change together in a deployment, which restarts may have followed.
-        return source.state.list_undoable(stack, log_index if len(changes) == 1 else 0)
+        return source.state.list_undoable(stack, log_index if is_single else 0)
 
     services = {name: _gather_facts(source, name, *change, list_undoable) for name, change in changes.items()}
     for name, facts in services.items():
@@ -85,6 +89,17 @@ def _describe_rollout(source: Source, question: Question) -> dict[str, RolloutFa
     add_departures(source, services)
     add_backup_facts(source, services, changes, with_undoing=question.name != WITHOUT_ROLLBACK)
     return services
+
+
+def _list_changed_steps(source: Source, changes: dict[str, tuple[int, int]]) -> list[Service]:
+    """List the `pre_start` steps that have changed with these services. A service's rollback names only the service."""
+    table = source.state.service_table()
+    steps = []
+    for name, (_, log_index) in changes.items():
+        service = table.find(name)
+        if service is not None and log_index:
+            steps += [step for step in steps_of(service, table) if step.updated_index >= log_index]
+    return steps
 
 
 def _find_release(source: Source, service: str, log_index: int) -> releases.Release | None:

@@ -111,6 +111,13 @@ class ReleasedShop:
             self._note_starts()
             self.visit()
 
+    def end(self, service: str, exit_code: int = 0) -> None:
+        """Let the running replicas of a service exit."""
+        assert self.running(service)
+        for host, replica, name, _ in self._list_replicas():
+            if name == service and replica.state == "running":
+                host.engine._end(replica, exit_code)
+
     def visit(self) -> set[int]:
         """Send requests to the visited hosts, and return the releases that answer. Hosts prefer their own replicas."""
         reached = set()

@@ -127,9 +127,7 @@ def test_no_step_starts_while_a_later_one_of_the_overtaken_release_runs(shop: Re
         return services
 
     def end_step(number: int) -> None:
-        engine = shop.hosts[0].engine
-        [step] = [one for one in engine.seen() if one.service.endswith(f"-{number}") and one.state == "running"]
-        engine._end(engine._replicas[step.id], 0)
+        shop.end(f"web-pre_start-{number}")
         shop.wait(8)
 
     shop.hosts[0].engine.start_times_s |= {f"shop_web-pre_start-{number}": 1_000 for number in (0, 1)}
@@ -141,6 +139,21 @@ def test_no_step_starts_while_a_later_one_of_the_overtaken_release_runs(shop: Re
     assert (shop.running("web-pre_start-0"), shop.running("web-pre_start-1")) == (set(), {2})
     end_step(1)
     assert (shop.running("web-pre_start-0"), shop.running("web")) == ({3}, {1})
+
+
+def test_the_rollback_of_a_service_lasts_until_its_steps_have_ended(shop: ReleasedShop) -> None:
+    def services(release: int) -> dict[str, Any]:
+        services = shop.services(release)
+        services["web"]["pre_start"] = [{"command": "migrate"}]
+        return services
+
+    assert shop.follow(shop.deploy(services(2)))["state"] == "succeeded"
+    shop.hosts[0].engine.start_times_s["shop_web-pre_start-0"] = 30
+    shop.deploy(services(3))
+    shop.wait(10)
+    assert shop.running("web-pre_start-0") == {3}
+    assert shop.roll_back("web")["state"] == "succeeded"
+    assert (shop.running("web-pre_start-0"), shop.running("web")) == (set(), {2})
 
 
 def test_the_run_of_a_schedule_holds_up_nothing(shop: ReleasedShop) -> None:
