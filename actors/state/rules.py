@@ -254,3 +254,5 @@ class Rules(IntEnum):
     """A new version waits for the replacement of the dependencies that it needs (`services/dependencies.py`)."""
     RETRIED_JOBS_SUCCEED = 19
     """The paused update of a job continues once a retry has succeeded (`services/jobs.py`)."""
+    REPAIRED_RELEASES_STAY_FAILED = 19
+    """A retry does not clear a release once a later one has replaced a dependency (`releases/lasting_failures.py`)."""

@@ -22,6 +22,7 @@ from ..values.changes import Change
 from ..values.releases import ADDED, REMOVED, RESCALED, Origin, Release, Runs, Version
 from .backups import review_wait
 from .differences import list_differences
+from .lasting_failures import keep_failures
 from .reading import list_services
 from .retention import forget_old_releases
 
@@ -271,6 +272,7 @@ class _Recorder:
             )
             history.releases.append(self._with_document(release))
         if self._stack:
+            keep_failures(tables, history, services)
             self._announce(history.releases[-1])
 
     def _with_document(self, release: Release) -> Release:

@@ -126,7 +126,7 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     restores_failure: bool = False
     """Whether the user has chosen a rollback target that had not worked."""
     lost_failure: bool = False
-    """Whether it has failed because of a service that has expired since."""
+    """Whether it has failed because of a service that has since expired, or has been given another dependency."""
     rescaled: dict[str, tuple[int, int]] = {}
     """The number of replicas before and after the release, for each service whose number the file has changed."""
     withdrawn_volumes: dict[str, tuple[str, ...]] = {}

@@ -20,6 +20,13 @@ def with_database(shop, release, client):
     return services | {"db": db}
 
 
+def wait_until(shop, condition):
+    deadline_s = shop.sim.now + 60
+    while not condition():
+        assert shop.sim.now < deadline_s
+        shop.sim.wait(0.05)
+
+
 def check_waits_for_database(shop, changed, client, release):
     first_task = shop.next_task()
     before = shop.started.count((client, release))
@@ -221,13 +228,42 @@ def test_a_retried_job_is_judged_by_its_runs_on_the_new_database(is_first, is_fi
 
         shop.wait = wait_and_crash
         assert shop.follow(shop.deploy(services))["state"] == "failed"
-        while not shop.running("migrate"):
-            wait(0.25)
+        wait_until(shop, lambda: shop.running("migrate"))
         services["db"]["image"] = "db:2" if is_fixed else "db:3"
         assert shop.follow(shop.deploy(services))["state"] == ("succeeded" if is_fixed else "failed")
         if is_fixed:
             assert "failed" not in [verdict["state"] for verdict in shop.verdicts]
             assert not shop.problems()
+
+
+@pytest.mark.parametrize("client", ["migrate", "worker"])
+def test_a_rollback_skips_a_release_that_only_worked_after_its_database_was_fixed(client):
+    with released_shop() as shop:
+        shop.follow(shop.deploy(with_database(shop, 1, client)))
+        services = with_database(shop, 2, client)
+        services[client]["deploy"]["update_config"]["failure_action"] = "pause"
+        changed = shop.deploy(services)
+        wait_until(shop, lambda: 2 in shop.running(client))
+        shop.end(client, exit_code=1)
+        assert shop.follow(changed)["state"] == "failed"
+        services["db"]["image"] = "db:3"
+        assert shop.follow(shop.deploy(services))["state"] == "succeeded"
+        assert shop.roll_back()["state"] == "succeeded"
+        assert shop.running("db") == {1}
+
+
+def test_a_release_has_worked_if_its_job_succeeds_on_the_same_database():
+    with released_shop() as shop:
+        shop.follow(shop.deploy(with_database(shop, 1, "migrate")))
+        services = with_database(shop, 2, "migrate")
+        changed = shop.deploy(services)
+        wait_until(shop, lambda: shop.running("migrate"))
+        shop.end("migrate", exit_code=1)
+        assert shop.follow(changed)["state"] == "failed"
+        services["worker"]["image"] = "shop:3"
+        assert shop.follow(shop.deploy(services))["state"] == "succeeded"
+        assert shop.roll_back()["state"] == "succeeded"
+        assert shop.running("worker") == {2}
 
 
 def test_a_rollback_waits_for_a_job_whose_start_has_not_been_reported_yet():
@@ -237,8 +273,7 @@ def test_a_rollback_waits_for_a_job_whose_start_has_not_been_reported_yet():
         services["migrate"]["x-raftyard"]["simulate"]["run_s"] = 30
         shop.hosts[0].engine.faults = EngineFaults(call_ms=300)
         shop.deploy(services)
-        while not shop.sim.inside.state().desired_tasks("shop_migrate").at_least(TaskState.READY):
-            shop.sim.wait(0.05)
+        wait_until(shop, lambda: shop.sim.inside.state().desired_tasks("shop_migrate").at_least(TaskState.READY))
         changed = shop.begin_rollback()
         shop.wait(10)
         assert (shop.running("migrate"), shop.running("db")) == ({2}, {2})
