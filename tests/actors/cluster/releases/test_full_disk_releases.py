@@ -64,15 +64,19 @@ def test_the_same_error_fails_a_release_if_the_disk_is_not_the_cause() -> None:
 
 
 def test_a_job_that_waits_for_space_does_not_hold_up_its_next_version() -> None:
-    def release(image: str, node: int) -> None:
-        placement = {"constraints": [f"node.id==node_{node}"]}
+    def release(image: str) -> None:
+        placement = {"constraints": ["node.id==node_2"]}
         hosts.release(image, mode="replicated-job", placement=placement, simulate={"run_s": 1})
 
     with ReleaseHosts() as hosts:
-        release("web:1", 2)
+        release("web:1")
         hosts.until(lambda: hosts.web()["completed"] == 1)
         with hosts.broken_disk("c", "full"):
-            release("web:2", 2)
-            hosts.until(lambda: "waiting for the disk" in hosts.web().get("reason", ""))
-            release("web:3", 1)
-            hosts.until(lambda: hosts.web()["completed"] == 1)
+            release("web:2")
+            hosts.run(30)
+            assert "waiting for the disk" in hosts.web()["reason"]
+            release("web:3")
+            hosts.run(10)
+            assert "running job" not in str(hosts.web())
+        hosts.until(lambda: hosts.web()["completed"] == 1)
+        assert [past["version"] for past in hosts.web()["history"] if past["state"] == "COMPLETE"] == [3, 1]
