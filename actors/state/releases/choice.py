@@ -26,6 +26,7 @@ from ..services.like_compose import count_stopped
 from ..services.served import has_way_back
 from ..services.stacks import check_stack_version
 from ..tables.cluster_tables import ClusterTables
+from ..tables.pre_start import steps_of
 from ..tables.services import Service
 from ..tables.versions import previous_template
 from ..values.records import Refused
@@ -44,6 +45,7 @@ from .plans import (
 )
 from .reading import Timeline, read_service, read_stack
 from .repairs import find_repairs, may_return
+from .steps import Steps, find_last_release, list_usable_steps, select_steps
 from .wording import describe_kept_change
 
 
@@ -89,7 +91,8 @@ def _choose_target(tables: ClusterTables, request: RollbackRequest) -> Rollback:
         raise Refused("invalid", f"{service.name} is leaving the stack {service.stack}; to keep it, {advice}")
     if request.to_release is not None and request.to_version is not None:
         raise Refused("invalid", "a rollback has one target; name either a release or a version")
-    timeline = read_service(tables, service)
+    has_steps = service.stack and steps_of(service, tables.services)
+    timeline = read_stack(tables, service.stack) if has_steps else read_service(tables, service)
     if request.to_version is not None:
         return plan_numbered_spec(timeline, service, request.to_version)
     return _choose_for_service(timeline, service, request.to_release)
@@ -132,7 +135,7 @@ def _with_rejections(
 def _is_meant(timeline: Timeline, rejection: Rejection, service: str, kind: RollbackKind) -> bool:
     """Check whether the user undoes their last rollback, by repeating its command or by selecting what it replaced."""
     earlier = rejection.rollback
-    last_number = timeline.versions[service][-1].release if service else timeline.releases[-1].number
+    last_number = find_last_release(timeline, service) if service else timeline.releases[-1].number
     if earlier.number != last_number:
         return False
     is_same_command = earlier.rollback_kind == "plain" and earlier.restores_one_service == bool(service)
@@ -355,18 +358,21 @@ def _choose_for_service(timeline: Timeline, service: Service, number: int | None
     name = service.name
     rollback = _find_unfinished_rollback(timeline, service)
     if rollback is not None and number in (None, rollback.restores):
-        return plan_service(timeline, service, timeline.versions[name][-1]).continuing(rollback)
+        steps = select_steps(timeline, rollback, name)
+        return plan_service(timeline, service, timeline.versions[name][-1], steps).continuing(rollback)
     if number is not None:
-        version = timeline.versions_in(_require_release(timeline, number)).get(name)
+        release = _require_release(timeline, number)
+        version = timeline.versions_in(release).get(name)
         if version is None:
             raise Refused("invalid", f"release {number} does not have {name}; choose another one")
-        return plan_service(timeline, service, version)
+        return plan_service(timeline, service, version, select_steps(timeline, release, name))
     kept = None
     for version in reversed(timeline.versions.get(name, ())):
         if not may_return(version):
             continue
-        if would_change_services(timeline, {name: version}):
-            return _plan_found_version(timeline, service, version, kept)
+        for steps in list_usable_steps(timeline, name, version):
+            if would_change_services(timeline, {name: version} | steps):
+                return _plan_found_version(timeline, service, version, steps, kept)
         kept = find_kept_change(timeline, {name: version}, version.release)
     is_updating = service.update is not None and service.update.completed_ms is None
     if is_updating and has_way_back(service) and may_return(timeline.versions[name][-1]):
@@ -379,23 +385,29 @@ def _choose_for_service(timeline: Timeline, service: Service, number: int | None
     raise Refused("no-earlier", f"no earlier version of {name} has worked and differs from what runs")
 
 
-def _plan_found_version(timeline: Timeline, service: Service, version: Version, kept: KeptChange | None) -> Rollback:
+def _plan_found_version(
+    timeline: Timeline, service: Service, version: Version, steps: Steps, kept: KeptChange | None
+) -> Rollback:
     """Plan the return to an automatically chosen version. `kept` is a newer change that the rollback skips and leaves
     in place."""
-    rollback, current = plan_service(timeline, service, version), timeline.versions[service.name][-1]
-    release = timeline.find_release(current.release)
+    rollback, current = plan_service(timeline, service, version, steps), timeline.versions[service.name][-1]
+    returning = {service.name: version} | steps
+    is_earlier = not all(timeline.is_current(name, each) for name, each in returning.items())
+    release = timeline.find_release(find_last_release(timeline, service.name))
     has_undone_itself = release is not None and release.rollback_kind == "on-failure" and current.has_worked
-    if version is not current and (current.is_sound_fallback or has_undone_itself):
+    if is_earlier and (current.is_sound_fallback or has_undone_itself):
         rollback = rollback._replace(follows_fallback=True)
     elif kept is not None:
         rollback = rollback._replace(doubts=(kept,))
-    return _with_rejections(timeline, rollback, {service.name: version}, "plain")
+    return _with_rejections(timeline, rollback, returning, "plain")
 
 
 def _find_unfinished_rollback(timeline: Timeline, service: Service) -> Release | None:
     current = timeline.last_version(service.name)
-    release = None if current is None or current.is_fallback else timeline.find_release(current.release)
-    if current is None or release is None or release.restores is None:
+    if current is None or current.is_fallback:
+        return None
+    release = timeline.find_release(find_last_release(timeline, service.name))
+    if release is None or release.restores is None:
         return None
     if current.progress == "worked" and release is not timeline.releases[-1]:
         return None

@@ -28,6 +28,7 @@ from .differences import list_differences
 from .doubts import Doubt
 from .guards import Versions, find_owners, keep_passed_guards, with_owners
 from .reading import Timeline, find_last_change, list_services, read_stack
+from .steps import Steps, list_usable_steps
 
 
 class Target(NamedTuple):
@@ -143,13 +144,13 @@ def plan_stack(timeline: Timeline, target: Target) -> Rollback:
     )
 
 
-def plan_service(timeline: Timeline, service: Service, version: Version) -> Rollback:
-    """Plan the return of one service to a version."""
+def plan_service(timeline: Timeline, service: Service, version: Version, steps: Steps | None = None) -> Rollback:
+    """Plan the return of one service to a version. By default, it gets the newest steps that have worked with it."""
     versions = {service.name: version}
     if not timeline.is_current(service.name, version):
         versions = _pass_releases(timeline, versions, after=version.release)
     versions = _keep_present_settings(timeline, versions)
-    rollback = _plan_update(timeline, service, versions[service.name])
+    rollback = _plan_update(timeline, service, versions[service.name], steps)
     return rollback._replace(guarded=_list_guarded({service.name: version}, versions))
 
 
@@ -171,7 +172,7 @@ def plan_numbered_spec(timeline: Timeline, service: Service, number: int) -> Rol
     return _plan_update(timeline, service, with_owners(version, find_owners(timeline.versions.get(service.name, ()))))
 
 
-def _plan_update(timeline: Timeline, service: Service, version: Version) -> Rollback:
+def _plan_update(timeline: Timeline, service: Service, version: Version, steps: Steps | None = None) -> Rollback:
     changes = _list_changes(timeline, {service.name: version})
     spec = keep_in_rollback(with_count_of(version.spec, service), service.spec)
     command = RestoreRelease(
@@ -184,15 +185,17 @@ def _plan_update(timeline: Timeline, service: Service, version: Version) -> Roll
     )
     rollback = Rollback(command, changes)
     if service.stack and not spec.pre_start_of and (spec.depends_on or service.spec.depends_on):
-        return _add_steps(read_stack(timeline.tables, service.stack), rollback, version)
+        return _add_steps(read_stack(timeline.tables, service.stack), rollback, version, steps)
     return rollback
 
 
-def _add_steps(timeline: Timeline, rollback: Rollback, version: Version) -> Rollback:
+def _add_steps(timeline: Timeline, rollback: Rollback, version: Version, steps: Steps | None) -> Rollback:
     """Add the `pre_start` steps of the restored version to a service's rollback. Newer steps are removed, so that they
     cannot touch its data later."""
     command = rollback.command
-    steps = _keep_present_settings(timeline, _find_steps(timeline, command.service, version))
+    if steps is None:
+        steps = list_usable_steps(timeline, command.service, version)[0]
+    steps = _keep_present_settings(timeline, steps)
     present = steps_of(timeline.services[command.service], timeline.tables.services)
     leaving = [step.name for step in present if step.name not in version.spec.depends_on]
     if not steps and not leaving:
@@ -206,24 +209,13 @@ def _add_steps(timeline: Timeline, rollback: Rollback, version: Version) -> Roll
     concerned = {command.service, *steps, *leaving}
     command = replace(
         command,
+        release=max([returning.release for returning in (version, *steps.values())]),
         services=(*command.services, *definitions),
         keeps=_list_others(timeline.tables, timeline.stack, concerned),
         keeps_replicas=(command.service,),
         has_steps=True,
     )
     return Rollback(command, rollback.changes | _list_changes(timeline, steps) | dict.fromkeys(leaving, REMOVED))
-
-
-def _find_steps(timeline: Timeline, service: str, version: Version) -> dict[str, Version]:
-    """Find the newest steps that have worked with this version of a service, or else its first ones."""
-    steps: dict[str, Version] = {}
-    for release in timeline.releases:
-        if release.services.get(service) != version.id:
-            continue
-        for name, step in timeline.versions_in(release).items():
-            if step.spec.pre_start_of == service and (step.has_worked or name not in steps):
-                steps[name] = step
-    return steps
 
 
 def plan_return(tables: ClusterTables, removed: RemovedService) -> Rollback:

@@ -98,3 +98,38 @@ def test_a_service_is_rolled_back_with_its_steps_and_nothing_else(image: str, be
         assert images == dict.fromkeys(first, "shop:1") | {"shop_cache": "cache:2"}
         assert all(service["running"] + service["completed"] == 1 for service in services)
         assert not shop.had_two_writers()
+
+
+def release_steps(shop: Shop, *images: str) -> None:
+    """Deploy a release that changes nothing but the steps."""
+    steps = [{"image": image, "command": "migrate"} for image in images]
+    web = {"image": "shop:1", "restart": "always", "pre_start": steps}
+    shop.watch(ChangeStack(stack="shop", body={"services": {"web": web}}))
+
+
+def list_step_images(shop: Shop) -> list[str]:
+    return [shop.ask(DescribeService(service=name))["spec"]["image"] for name in RELEASE[:2]]
+
+
+@pytest.mark.parametrize("last_step", ["tool:3", "missing"])
+@pytest.mark.parametrize(("named", "expected"), [(None, 2), (1, 1)])
+def test_a_service_returns_with_all_steps_of_one_release(last_step: str, named: int | None, expected: int) -> None:
+    with Shop(nodes=1) as shop:
+        release_steps(shop, "tool:1", "tool:1")
+        release_steps(shop, "tool:2", "tool:2")
+        release_steps(shop, "tool:3", last_step)
+        plan = shop.ask(RollBackService(service="shop_web", to_release=named))["rollback"]
+        assert plan["release"] == expected
+        assert list_step_images(shop) == [f"tool:{expected}"] * 2
+
+
+def test_a_repeated_rollback_of_steps_continues_until_it_is_done_and_then_undoes_it() -> None:
+    with Shop(nodes=1) as shop:
+        release_steps(shop, "tool:1", "tool:1")
+        release_steps(shop, "tool:2", "tool:2")
+        shop.ask(RollBackService(service="shop_web"))
+        shop.watch(RollBackService(service="shop_web"))
+        assert list_step_images(shop) == ["tool:1"] * 2
+        shop.watch(RollBackService(service="shop_web"))
+        assert list_step_images(shop) == ["tool:2"] * 2
+        assert shop.ask(DescribeService(service=RELEASE[1]))["completed"] == 1
