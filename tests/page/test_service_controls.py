@@ -182,3 +182,20 @@ def test_a_read_only_token_changes_nothing_and_signs_out_of_all_tabs(visit, visi
         expect(tab.get_by_role("heading", name="Sign in to Raftyard")).to_be_visible()
     expect(headline(page)).to_have_count(0)
     assert page.evaluate("localStorage.length") == 0
+
+
+def test_no_request_is_sent_between_signing_out_and_the_reload(visit, real):
+    token = real.call("POST", "/tokens", {"name": "leaving", "rights": ["read"]})[1]["token"]
+    page = visit(url=f"http://localhost:{real.port}/#token={token}")
+    expect(page.get_by_role("navigation", name="views")).to_contain_text("Read-only")
+    sent = []
+    page.on("request", lambda request: sent.append(request.url))
+
+    status = page.evaluate("""async () => {
+      const { ask } = await import(new URL('base/rest.js', document.querySelector('script[type=module]').src));
+      localStorage.clear();
+      return ask('/clusters/0/services/late').catch((error) => error.status);
+    }""")
+
+    assert status == 401
+    assert not [url for url in sent if url.endswith("/late")]

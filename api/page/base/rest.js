@@ -28,7 +28,12 @@ export function signOut() {
 export const followSignOut = () =>
   addEventListener('storage', ({ key, newValue }) => key === TOKEN && newValue == null && location.reload());
 
+let wasSignedIn = false;
+
 export async function request(path, { method = 'GET', body, accept, signal } = {}) {
+  // After signing out, the page keeps running until it has been reloaded.
+  if (wasSignedIn && !token.get()) throw Object.assign(new Error('You have signed out'), { status: 401 });
+  wasSignedIn = Boolean(token.get());
   const headers = {
     ...(token.get() && { Authorization: `Bearer ${token.get()}` }),
     ...(accept && { Accept: accept }),
