@@ -9,7 +9,7 @@ from enum import IntEnum
 
 class Rules(IntEnum):
     """The versions of the rules. Compare them with the rules in effect: `tables.rules >= Rules.VOLUMES_ARE_RECORDED`.
-    Once a number has been released, no further name may be added for it."""
+    A released number gets no further name or field, which `tests/actors/transport/test_released_rules.py` checks."""
 
     FIRST = 1
     """The end of a call has a time. The number of replicas is not part of a version, and changing it does not resume an
@@ -52,6 +52,10 @@ class Rules(IntEnum):
     processes has, whether or not it is healthy."""
     SIMULATIONS_STAY = 7
     """Services from a simulation stay simulated (`simulation/stay_simulated.py`)."""
+    SPECS_COVER_COMPOSE = 7
+    """Specs can have a container name, reserved addresses, unset variables and `post_start` commands."""
+    CALLS_HAVE_PARTS = 7
+    """A long service call is executed in several entries."""
 
     VOLUMES_ARE_LISTED = 8
     """New volumes wait until all engines have listed theirs."""
@@ -61,6 +65,20 @@ class Rules(IntEnum):
     """A host can move to the address that another host had."""
     CHANNELS = 8
     """Hosts run commands in replicas and forward their ports."""
+    NETWORKS_SPAN_HOSTS = 8
+    """Hosts claim addresses in the networks of stacks."""
+    CHANGES_HAVE_ORIGINS = 8
+    """A change has its time, its author and its Compose file."""
+    VOLUMES_CAN_MOVE = 8
+    """Volumes move to other hosts (`volumes/moves.py`)."""
+    VOLUMES_HAVE_BACKUPS = 8
+    """Volumes are backed up and restored (`volumes/backups.py`)."""
+    SERVICES_HAVE_DOMAINS = 8
+    """Services can have domains, and the state has their certificates."""
+    ACCESS_IS_STORED = 8
+    """The state has tokens, and the logins of registries."""
+    PROBLEMS_ARE_SENT = 8
+    """Receivers are notified of problems (`notification_commands.py`)."""
 
     LOST_REPLICAS_STAND_IN = 9
     """A container or process that was replaced while its host was silent keeps running until its successor does
@@ -122,6 +140,9 @@ class Rules(IntEnum):
     """URLs that grant access count as credentials (`specs/secret_addresses.py`)."""
     HISTORY_IS_KEPT = 11
     """The state can contain a history of changes, problems and decisions (`history/recording.py`)."""
+    COMPOSE_HABITS_WORK = 11
+    """Services can be stopped, or left out of a deployment. Specs can have `pre_stop` commands, the namespaces of other
+    services, and the owner of a volume."""
 
     ROUTES_ARE_SHARED = 12
     """Hosts tell each other at which further addresses they reach others (`transport/routes.py`)."""
@@ -211,6 +232,10 @@ class Rules(IntEnum):
     """Services that would wait for each other's ports stop at once (`services/joint_restarts.py`)."""
     RELEASES_ARE_RECORDED = 18
     """Stacks and services record their releases, and rollbacks are chosen before they enter the log (`releases/`)."""
+    SERVICES_HAVE_STEPS = 18
+    """Services can have `pre_start` steps (`services/pre_start.py`), and specs say which image fills a new volume."""
+    CONTAINERS_RESTART_IN_PLACE = 18
+    """A restart can keep the containers (`tables/restarts_in_place.py`)."""
 
     REPLACEMENTS_ARE_RECORDED = 19
     """The leader decides how the replicas of a service are replaced, and entries carry the result
@@ -256,3 +281,11 @@ class Rules(IntEnum):
     """The paused update of a job continues once a retry has succeeded (`services/jobs.py`)."""
     REPAIRED_RELEASES_STAY_FAILED = 19
     """A retry does not clear a release once a later one has replaced a dependency (`releases/lasting_failures.py`)."""
+
+    VERSIONS_ARE_ADMITTED = 20
+    """Services record which version may run, as the leader has decided (`services/admission.py`)."""
+
+
+def needing(rules: Rules, *names: str) -> dict[str, Rules]:
+    """Return the rows of `commands.NEWER` for classes and fields that need the same rules."""
+    return dict.fromkeys(names, rules)

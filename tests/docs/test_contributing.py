@@ -15,6 +15,7 @@ from raftyard.actors.parsing.compose.document import service_keys
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
+RELEASED_RULES = ROOT / "tests/actors/transport/released_rules.json"
 DIFF = re.search(r"```diff\n(.*?)```", (ROOT / "CONTRIBUTING.md").read_text(), re.DOTALL)[1]
 EDITS = re.findall(r"^--- (\S+)\n (.*\n)((?:\+.*\n)+)", DIFF, re.MULTILINE)
 """For each file, a line and those that are added after it."""
@@ -71,11 +72,11 @@ def test_a_new_compose_key_reaches_docker(tmp_path: Path) -> None:
     ran = subprocess.run([sys.executable, "-c", USE], cwd=tmp_path, env=environment, capture_output=True, text=True)
 
     assert ran.returncode == 0, ran.stderr
-    assert len(EDITS) == DIFF.count("--- ") == 4
+    assert len(EDITS) == DIFF.count("--- ") == 5
     assert json.loads(ran.stdout.splitlines()[-1]) == {
         "stored": {"cgroup_parent": "shop.slice"},
         "warnings": [],
         "sent": "shop.slice",
-        "rules": 18,
+        "rules": max(json.loads(RELEASED_RULES.read_text())["numbers"].values()) + 1,
         "needs_admin": ["has cgroup_parent"],
     }

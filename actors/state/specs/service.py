@@ -15,6 +15,7 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
+from ..rules import Rules, needing
 from .backups import VolumeBackup
 from .bounds import (
     MAX_CAPACITY,
@@ -455,36 +456,31 @@ LOADS = ("simulate.usage", "simulate.demand")
 """The exceptions to `TEMPLATE`: the load of simulated replicas is external, and may change while they run."""
 
 NEWER_IN_SPECS = {
-    "ServiceSpec.container_name": 7,
-    "Mount.anywhere": 7,
-    "Mount.shared": 7,
-    "Mount.owner": 11,
-    "VolumeOwner": 11,
-    "Subnet.aux_addresses": 7,
-    "EngineOptions.unset_env": 7,
-    "EngineOptions.post_start": 7,
-    "StartCommand": 7,
-    **dict.fromkeys(("EngineOptions.pre_stop", "EngineOptions.ipc_of", "EngineOptions.pid_of"), 11),
-    "ServiceSpec.backups": 8,
-    "VolumeBackup": 8,
-    "Keep": 8,
-    "VolumeBackup.before_timeout_s": 9,
-    "VolumeBackup.before_release": 19,
-    **dict.fromkeys(("VolumeBackup.project_path", "VolumeBackup.never_pause"), 19),
-    "ServiceSpec.domains": 8,
-    "Domain": 8,
-    **dict.fromkeys(("Domain.match", "Domain.password", "Domain.allow", "Domain.redirect", "Domain.temporary"), 9),
-    **dict.fromkeys(("Domain.strip_prefix", "Domain.protocol", "Domain.sticky"), 9),
-    "ServiceSpec.replace_after_s": 9,
-    "ServiceSpec.restarts_with": 9,
-    "EngineOptions.endpoint_mode": 9,
-    "ServiceSpec.standbys": 10,
-    "ServiceSpec.copies": 15,
-    **dict.fromkeys(("ServiceSpec.pre_start_of", "Mount.nocopy", "EngineOptions.volume_image"), 18),
-    **dict.fromkeys(("Placement.tied_to", "ServiceSpec.direct_ports"), 16),
-    **dict.fromkeys(("ServiceSpec.expose", "RestartPolicy.unless_stopped"), 16),
-    **dict.fromkeys(("Limits.memory_swap_mib", "Logging.driver", "Logging.options"), 17),
-    **dict.fromkeys(("Placement.taken_over", "TakenOver"), 17),
+    **needing(
+        Rules.SPECS_COVER_COMPOSE, "ServiceSpec.container_name", "Subnet.aux_addresses", "EngineOptions.unset_env"
+    ),
+    **needing(Rules.SPECS_COVER_COMPOSE, "EngineOptions.post_start", "StartCommand"),
+    **needing(Rules.VOLUMES_ARE_RECORDED, "Mount.anywhere", "Mount.shared"),
+    **needing(Rules.VOLUMES_HAVE_BACKUPS, "ServiceSpec.backups", "VolumeBackup", "Keep"),
+    **needing(Rules.SERVICES_HAVE_DOMAINS, "ServiceSpec.domains", "Domain"),
+    "VolumeBackup.before_timeout_s": Rules.BACKUPS_HAVE_STEPS,
+    **needing(Rules.DOMAINS_HAVE_SETTINGS, "Domain.match", "Domain.password", "Domain.allow", "Domain.redirect"),
+    **needing(
+        Rules.DOMAINS_HAVE_SETTINGS, "Domain.temporary", "Domain.strip_prefix", "Domain.protocol", "Domain.sticky"
+    ),
+    "ServiceSpec.replace_after_s": Rules.RESTARTS_ARE_ANNOUNCED,
+    **needing(Rules.SWARM_NOTATION, "ServiceSpec.restarts_with", "EngineOptions.endpoint_mode"),
+    "ServiceSpec.standbys": Rules.DATABASES_HAVE_STANDBYS,
+    **needing(Rules.COMPOSE_HABITS_WORK, "Mount.owner", "VolumeOwner"),
+    **needing(Rules.COMPOSE_HABITS_WORK, "EngineOptions.pre_stop", "EngineOptions.ipc_of", "EngineOptions.pid_of"),
+    "ServiceSpec.copies": Rules.STACKS_HAVE_COPIES,
+    **needing(Rules.TIES_ARE_KEPT, "Placement.tied_to", "ServiceSpec.direct_ports"),
+    **needing(Rules.CONTAINERS_ARE_LIKE_COMPOSE, "ServiceSpec.expose", "RestartPolicy.unless_stopped"),
+    **needing(Rules.LOGS_HAVE_DRIVERS, "Limits.memory_swap_mib", "Logging.driver", "Logging.options"),
+    **needing(Rules.TAKEOVERS_KEEP_DOCKER, "Placement.taken_over", "TakenOver"),
+    **needing(Rules.SERVICES_HAVE_STEPS, "ServiceSpec.pre_start_of", "Mount.nocopy", "EngineOptions.volume_image"),
+    "VolumeBackup.before_release": Rules.RELEASES_WAIT_FOR_BACKUPS,
+    **needing(Rules.BACKUPS_ARE_USABLE, "VolumeBackup.project_path", "VolumeBackup.never_pause"),
 }
 """The version of the rules (`commands.RULES`) that each newer part of a spec needs. A spec that uses such a part waits
 until all hosts know that version."""

@@ -13,6 +13,7 @@ from typing import get_args
 
 import msgspec.inspect as inspect
 import pytest
+from test_released_rules import describe_changes_since_release
 
 from raftyard.actors.raft import sessions
 from raftyard.actors.state import snapshots
@@ -28,8 +29,8 @@ format only once all hosts read it."""
 NEEDS_RULES = """
 Older hosts would apply this differently. Name the change in actors/state/rules.py, with a number that has not been
 released.
-List this in NEWER with that number (a part of a spec in NEWER_IN_SPECS in specs.py), so that it waits until all hosts
-know it."""
+List this in NEWER with that name (a part of a spec in NEWER_IN_SPECS in actors/state/specs/service.py), so that it
+waits until all hosts know it."""
 ADDED = """
 Older versions ignore this. Record it with: python tests/actors/transport/test_formats.py"""
 
@@ -140,7 +141,9 @@ def problems() -> str:
     before = recorded(RECORDED.read_text(encoding="utf-8"))
     broken = list(breaks(before, current()))
     unknown = [name for name in additions(before, formats_of(Command)) if name not in commands.NEWER]
-    return "\n".join(broken) + BREAKS if broken else "\n".join(unknown) + NEEDS_RULES if unknown else ""
+    if broken:
+        return "\n".join(broken) + BREAKS
+    return "\n".join(unknown) + NEEDS_RULES if unknown else describe_changes_since_release()
 
 
 @pytest.mark.slow
