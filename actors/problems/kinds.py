@@ -202,6 +202,11 @@ KINDS: Mapping[str, Kind] = {
         reason="Fix the job and deploy again, or roll back.",
         command="raftyard logs {job}",
     ),
+    "version-held": Kind(
+        severity="warning",
+        sentence="{held} waits for {other}, which {state}.",
+        command=INSPECT,
+    ),
     "rollback-failed": Kind(
         severity="error",
         sentence="The rollback of {service} failed.",
@@ -942,6 +947,12 @@ KINDS: Mapping[str, Kind] = {
         sentence="The last update of {service} failed and was rolled back.",
         command=LOGS,
         fails_after_s=0,
+    ),
+    "job-awaited": Kind(
+        severity="notice",
+        sentence="New versions are waiting for the job {service}, which is still running.",
+        reason="If it hangs, stop it. The next deployment runs it again.",
+        command="raftyard service stop {service}",
     ),
     "run-hangs": Kind(
         severity="warning",

@@ -51,7 +51,7 @@ from .crashes import ENDS, Loop, worst_loop
 from .images import describe_denial, explained, without_answer
 from .kinds import INSPECT, problem
 from .replicas.cron_runs import find_hanging_run
-from .replicas.held_services import list_held_services
+from .replicas.held_services import list_awaited_jobs, list_held_services
 from .replicas.memory_kills import list_kills
 from .words import counted, has, sentence, some, span
 
@@ -544,7 +544,7 @@ def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
         view | {"reason": joint[view["service"]].advice} if view["service"] in joint else view for view in problems
     ]
     problems += [problem("database-silent", service=name) for name in state.list_silent_databases(now_ms)]
-    held = list_held_services(state, problems)
+    held = [*list_held_services(state, problems), *list_awaited_jobs(state, now_ms)]
     crashing = [found["service"] for found in problems if found["kind"] == "crashing"]
     return [*problems, *held, *list_kills(state, now_ms, crashing), *_list_hanging_runs(state, now_ms)]
 

@@ -24,6 +24,7 @@ _RESOURCES = {
     "room": "its room",
 }
 AT_ONCE = "is removed at once"
+UNTIL_SUCCESSOR = "keeps running until the added services can start"
 _AFTER_RUN = "is running, and is removed once it has finished"
 
 Services = Mapping[str, RolloutFacts | None]

@@ -65,6 +65,13 @@ class BackupFacts(TypedDict):
     undoing: list[ReleaseBackupView]
 
 
+class HaltFacts(TypedDict):
+    """A service that keeps another one waiting until a user acts, and the description of that wait."""
+
+    service: str
+    problem: ProblemView
+
+
 class RolloutFacts(TypedDict):
     """The facts about one service. Hosts exchange this, so fields are only added."""
 
@@ -103,12 +110,15 @@ class RolloutFacts(TypedDict):
     has_newer_dependency: NotRequired[bool]
     """For a job that is retried: whether its last crash came before the end of an update of a server that it needs.
     That update may be the fix, so only the next run counts."""
+    halt: NotRequired[HaltFacts]
+    ignored: NotRequired[list[ProblemView]]
+    """Warnings of the failures that it has not waited for, because its deployment has left those services out."""
     failed_job: NotRequired[str]
-    """The failed job that its new replicas, or its next scheduled runs, wait for."""
+    """The service in `halt`, if that is a failed job. Leaders before 0.8.0 only send this."""
     is_returning: NotRequired[bool]
-    """With `failed_job`: whether missing replicas are starting with the version that ran."""
+    """With either of them: whether missing replicas are starting with the version that ran."""
     ending_command: NotRequired[str]
-    """For a job whose new version waits for an earlier run: the command that ends that run."""
+    """For a job whose run holds up a new version: the command that ends that run."""
     stack_rollback: NotRequired[str]
     """The command that undoes the change, if that is a deployment which has left anything to undo."""
     is_changed: NotRequired[bool]

@@ -16,8 +16,9 @@ def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
     current, is_new = _name_versions([versions["current"]], versions), versions["current"] in versions["new"]
     has_failed = "problem" in verdict and {verdict["cause"], verdict["problem"]["kind"]}.isdisjoint(_NOT_BROKEN)
     if service["mode"] == "cron":
-        job = facts.get("failed_job")
-        return f"has {current}, and its runs wait for {job}" if job else f"runs {current} on schedule"
+        if verdict["state"] == "succeeded" or not facts.get("is_held"):
+            return f"runs {current} on schedule"
+        return f"keeps its schedule, but {current} waits for another service"
     if service["mode"] in JOBS:
         if service["completed"] >= service["replicas"]:
             return f"ran with {current}" + (", and is not undone" if is_new else "")

@@ -32,7 +32,7 @@ def are_replicas_ready(facts: RolloutFacts, max_monitor_s: float | None) -> bool
     if _is_looking_for_image(service) or "conversion" in facts or facts.get("stopping"):
         return False
     if service["mode"] == "cron":
-        return True
+        return not facts.get("is_held") or bool(service.get("is_stopped"))
     if service["mode"] in JOBS:
         return bool(service["completed"] >= service["replicas"])
     if service["running"] and facts["stable_s"] < _monitor_s(facts, max_monitor_s):

@@ -82,6 +82,7 @@ class Rollout:
         age_s = max([now_s - self._began_s, *[facts["age_s"] for facts in services.values() if facts is not None]])
         kills = [problem for problem in problems if problem["kind"] in ("out-of-memory", "memory-kills")]
         warnings += [kill for kill in kills if kill not in warnings and kill.get("age_s", 0.0) <= age_s]
+        warnings += [warning for facts in services.values() if facts for warning in facts.get("ignored", ())]
         view = _sum_up(verdicts, [*warnings, *_warn_of_older_errors(services, warnings)])
         for facts in services.values():
             if facts is not None and "release" in facts:
@@ -158,19 +159,23 @@ class Rollout:
 
 
 def _fail_held(verdicts: list[ServiceRollout], services: Mapping[str, RolloutFacts | None]) -> None:
-    """Fail the services that wait for a failed job outside the change. Inside it, the job has its own verdict."""
+    """Fail the services that wait for one which cannot move, unless that one's own verdict will fail the change."""
+    unfinished = [verdict["name"] for verdict in verdicts if verdict["state"] != "succeeded"]
     for verdict in verdicts:
         name = verdict["name"]
         facts = services[name]
         if facts is None or verdict["state"] != "in-progress" or facts.get("is_returning"):
             continue
         job = facts.get("failed_job")
-        if job is None or job in services:
-            continue
-        state = "is running, but with its previous version" if facts["service"]["running"] else "is not running"
-        problem = _describe_failure("job-failed", name, f"{name} {state}, because the job {job} has failed.")
-        problem["reason"] = "Fix the job and deploy again, or roll back."
-        verdict.update({"state": "failed", "cause": "job-failed", "problem": problem})
+        if job is not None and job not in services:
+            is_running = facts["service"]["running"] or facts["service"]["mode"] == "cron"
+            state = "is running, but with its previous version" if is_running else "is not running"
+            problem = _describe_failure("job-failed", name, f"{name} {state}, because the job {job} has failed.")
+            problem["reason"] = "Fix the job and deploy again, or roll back."
+            verdict.update({"state": "failed", "cause": "job-failed", "problem": problem})
+        elif "halt" in facts and facts["halt"]["service"] not in unfinished:
+            problem = facts["halt"]["problem"] | {"severity": "error"}
+            verdict.update({"state": "failed", "cause": "stuck", "problem": problem})
 
 
 def _weigh_requests(problem: ProblemView, services: Mapping[str, RolloutFacts | None]) -> ProblemView:

@@ -72,7 +72,9 @@ def explain_preemption(plan: Plan) -> Reasons:
 
 def _waits(state: ClusterState, record: ServiceRecord) -> bool:
     is_updating = record.update is not None and record.update.is_active
-    return (record.pending > 0 or is_updating) and not state.unmet(record.name)
+    if not record.pending:
+        return is_updating and not state.is_held(record.name)
+    return not state.waits_to_start(record.name)
 
 
 class _Victim(msgspec.Struct, frozen=True):

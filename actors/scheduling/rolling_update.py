@@ -15,7 +15,7 @@ from ..state.machine import ClusterState
 from ..state.services.updates import may_stop_first
 from ..state.specs.service import UpdatePolicy
 from ..state.tables import restarts
-from ..state.tables.services import at_a_time, jobs_under_way
+from ..state.tables.services import at_a_time
 from ..state.tables.tasks import NO_TASKS, Tasks
 from ..state.values.records import ServiceRecord
 from .unfinished_starts import spared_by_rollback
@@ -59,11 +59,8 @@ def next_step(
     update = state.active_update(record.name)
     if update is None:
         return UpdateStep(extra=_count_held_canaries(record, alive))
-    if state.unmet_for_update(record.name):
+    if state.is_held(record.name):
         return UpdateStep(leaves=alive if state.is_in_way_of_step(record.name) else NO_TASKS)
-    if jobs_under_way(state.service_table().all[record.number], state.service_table()):
-        # The image of a finished job is being looked up. Until then, a new replica would get the old version.
-        return UpdateStep()
     at_once = update.parallelism or replicas
     if returning := state.count_returning(record.name):
         return UpdateStep(leaves=_select_overtaken(state, record, alive), extra=at_once, starts=returning)

@@ -274,16 +274,18 @@ class Rules(IntEnum):
     """A rollback names the services that stay stopped, and says how it was requested (`releases/restoring.py`)."""
     MIGRATIONS_ARE_NOT_SKIPPED = 19
     """A new version waits for its jobs even after a stop, after scaling to zero, or in a cron service. A failed job
-    only starts again with the version that failed (`services/failed_jobs.py`)."""
+    only starts again with the version that failed (`services/older_order.py`)."""
     NEW_DEPENDENCIES_ARE_AWAITED = 19
-    """A new version waits for the replacement of the dependencies that it needs (`services/dependencies.py`)."""
+    """A new version waits for the replacement of the dependencies that it needs."""
     RETRIED_JOBS_SUCCEED = 19
     """The paused update of a job continues once a retry has succeeded (`services/jobs.py`)."""
     REPAIRED_RELEASES_STAY_FAILED = 19
-    """A retry does not clear a release once a later one has replaced a dependency (`releases/lasting_failures.py`)."""
+    """A retry does not clear a release once a later one has replaced a dependency (`releases/older_failures.py`)."""
 
     VERSIONS_ARE_ADMITTED = 20
-    """Services record which version may run, as the leader has decided (`services/admission.py`)."""
+    """Services record which version may run, as the leader has decided (`admission/gate.py`)."""
+    FAILURES_ARE_FINAL = 20
+    """A release records which services it retries, and which had failed before the next (`releases/failures.py`)."""
 
 
 def needing(rules: Rules, *names: str) -> dict[str, Rules]:

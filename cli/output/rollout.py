@@ -154,7 +154,8 @@ def _follow(
         return FAILED
     if late := ", ".join([name for name, service in services.items() if service["state"] != "succeeded"]):
         click.echo(f"raftyard: not ready after {timeout_s:g} s: {late}; the deployment continues", err=True)
-        lines = [*describe_late_replicas(client, troubled), f"Logs: {logs}"]
+        endings = [f"To end the running job: {command}" for command in _find_ending_commands(rollout)]
+        lines = [*describe_late_replicas(client, troubled), *endings, f"Logs: {logs}"]
         echo_wrapped("\n".join(map(printable, lines)), err=True)
     elif on_success is not None:
         screen.clear()
@@ -182,8 +183,12 @@ def _standing_of(name: str, service: ServiceRollout) -> Standing:
 def _list_ending_commands(rollout: RolloutView) -> list[Standing]:
     """Return a line for each command that would end an awaited job. They get their own lines because long lines are
     truncated on a terminal."""
-    commands = [service["ending_command"] for service in rollout["services"] if "ending_command" in service]
-    return [Standing(service="", text=f"to end it: {command}") for command in commands if sys.stdout.isatty()]
+    commands = _find_ending_commands(rollout) if sys.stdout.isatty() else []
+    return [Standing(service="", text=f"to end it: {command}") for command in commands]
+
+
+def _find_ending_commands(rollout: RolloutView) -> list[str]:
+    return [service["ending_command"] for service in rollout["services"] if "ending_command" in service]
 
 
 def _standing_of_backup(backup: ReleaseBackupView) -> Standing:

@@ -78,7 +78,11 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
         is_step = "pre_start_of" in service["spec"]  # As in Compose, a restart does not repeat these.
         if not service.get("is_stopped") and (is_named or (can_restart(service) and not is_step)):
             name = service["name"] if slot is None else f"{service['name']}.{slot}"
-            changed += map(dict, client.restart_service(name))
+            if service["mode"] in ("replicated-job", "global-job") and not is_named:
+                # Only a user who names a job interrupts its run.
+                changed.append(client.ask("POST", f"services/{name}/restart", {"recreate": True}))
+            else:
+                changed += map(dict, client.restart_service(name))
             is_version = changed[-1]["version"] != service["version"]
             click.echo(f"{name} restarts" + (f", version {changed[-1]['version']}" if is_version else ""))
     for line in selection.list_changed_files(client, [match.service for match in matches]):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from raftyard.actors.parsing.compose.profiles import INACTIVE
@@ -50,12 +50,13 @@ def load_chosen(sources: Sources, stack: str, choice: ServiceChoice) -> Loaded:
     return loaded
 
 
-def keep_orphans(document: dict[str, Any], choice: ServiceChoice, deployed: Iterable[str]) -> None:
+def keep_orphans(document: dict[str, Any], choice: ServiceChoice, deployed: Mapping[str, Any]) -> None:
     """If the user has named services, mark the deployed services that are no longer in the files as inactive, so that
-    they are not removed."""
+    they are not removed. A `pre_start` step goes with its service, so it is no orphan."""
     if choice.names and not choice.removes_orphans:
         described = {*document["services"], *document[INACTIVE]}
-        document[INACTIVE] += [name for name in deployed if name not in described]
+        others = [name for name in deployed if name not in described]
+        document[INACTIVE] += [name for name in others if "pre_start_of" not in deployed[name]["spec"]]
 
 
 def _list_dependencies(service: Any) -> list[str]:

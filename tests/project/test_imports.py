@@ -178,7 +178,7 @@ FREE_CHOICES = """
     releases.choice  releases.doubts  releases.repairs  releases.plans  releases.wording
     specs.service_data  specs.databases.files  specs.databases.images  specs.older_updates.shared_databases
     services.starts.first_starts  releases.listing  releases.departure_choice  releases.exclusive_resources
-    specs.databases.backups  specs.databases.commands  releases.backup_choice
+    specs.databases.backups  specs.databases.commands  releases.backup_choice  admission
 """
 ONLY_ANSWER = ("queries/", "services/volume_sharing.py", "tasks/assignments.py")
 """The last two only use databases for the assignments of hosts, which are not part of the state."""
@@ -193,5 +193,7 @@ def test_what_may_change_without_new_rules_is_not_used_to_apply_entries() -> Non
         if any(is_in(module, free) for module, _ in imports(path, file.read_text(encoding="utf-8"))):
             users.add(path.removeprefix("actors/state/"))
     users -= {f"{name.replace('.', '/')}.py" for name in FREE_CHOICES.split()}
+    users = {user for user in users if not user.startswith("admission/")}
     assert "queries/releases.py" in users
+    assert "queries/pending_reasons.py" not in users, "the result of a service call records its sentences"
     assert not [user for user in users if not user.startswith(ONLY_ANSWER)], "decide this before the log"

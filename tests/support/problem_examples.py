@@ -286,6 +286,10 @@ EXAMPLES = {
         n1="", n2="the kernel has no WireGuard"
     ),
     "The database db has not listened since it started.": problem("database-silent", service="db"),
+    "The new version of web waits for migrate, which is stopped.": problem(
+        "version-held", service="web", held="The new version of web", other="migrate", state="is stopped"
+    ),
+    "New versions are waiting for the job migrate, which is still running.": problem("job-awaited", service="migrate"),
     "web is down, because the job migrate has failed.": problem("held-by-job", service="web", job="migrate"),
     "The token ci expires in 14 days.": problem("token-expires", name="ci", when="expires in 14 days"),
     "web is published at localhost:8080, on this machine only.": note(),

@@ -6,7 +6,7 @@ import msgspec
 
 from ...leader.answers.removals import LEAVERS, LeaverChoice
 from ...responses import PlanView, StackDetail
-from ...rollouts.departures import AT_ONCE
+from ...rollouts.departures import AT_ONCE, UNTIL_SUCCESSOR
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.rules import Rules
 from ...state.values.departures import Leaver
@@ -55,7 +55,13 @@ class Departures(Part):
         unknown = tuple([choice["name"] for choice in choices if not choice["has_ports"]])
 
         def select(listening: dict[str, bool]) -> list[LeaverChoice]:
-            return [choice for choice in choices if listening.get(choice["name"], choice["seems_to_listen"])]
+            staying: list[LeaverChoice] = []
+            for choice in choices:
+                if listening.get(choice["name"], choice["seems_to_listen"]):
+                    staying.append(choice)
+                elif "as_worker" in choice:
+                    staying.append(choice | {"leaver": choice["as_worker"], "sentence": UNTIL_SUCCESSOR})
+            return staying
 
         return self._replicas.find_listening(unknown).then(select) if unknown else kept(choices)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 import msgspec
 
@@ -14,6 +14,7 @@ from ...rollouts.guards import guard_digests
 from ...rollouts.removals import Ending, RemovalFacts
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.machine import ClusterState
+from ...state.releases.departure_choice import Candidate
 from ...state.tables.services import Service
 from ...state.values.releases import REMOVED
 from .kinds import QuestionKind, Source
@@ -53,22 +54,29 @@ class LeaverChoice(TypedDict):
     seems_to_listen: bool
     has_ports: bool
     sentence: str
+    as_worker: NotRequired[str]
+    """The `Leaver` in JSON if it does not listen, and is kept all the same."""
 
 
 def _choose_leavers(source: Source, question: Question) -> list[LeaverChoice]:
     deployment = question.of
     if not isinstance(deployment, StackPlanRequest):
         return []
-    return [
-        {
-            "name": candidate.leaver.name,
-            "leaver": msgspec.json.encode(candidate.leaver).decode(),
-            "seems_to_listen": candidate.seems_to_listen,
-            "has_ports": candidate.has_ports or candidate.is_running_job,  # No host has to look at its ports.
-            "sentence": describe_candidate(candidate),
-        }
-        for candidate in source.state.choose_leavers(deployment.name, dict(deployment.services), deployment.keeps)
-    ]
+    candidates = source.state.choose_leavers(deployment.name, dict(deployment.services), deployment.keeps)
+    return [_describe_choice(candidate) for candidate in candidates]
+
+
+def _describe_choice(candidate: Candidate) -> LeaverChoice:
+    choice: LeaverChoice = {
+        "name": candidate.leaver.name,
+        "leaver": msgspec.json.encode(candidate.leaver).decode(),
+        "seems_to_listen": candidate.seems_to_listen,
+        "has_ports": candidate.has_ports or candidate.is_running_job,  # No host has to look at its ports.
+        "sentence": describe_candidate(candidate),
+    }
+    if candidate.as_worker is not None:
+        choice["as_worker"] = msgspec.json.encode(candidate.as_worker).decode()
+    return choice
 
 
 def add_departures(source: Source, services: dict[str, RolloutFacts | None]) -> None:

@@ -10,6 +10,7 @@ from functools import cached_property
 
 import msgspec
 
+from ...causes.delays import UpdateWaitsForJobs
 from ...causes.memory import read_kill
 from ...causes.stored import describe, read_unhealthy
 from ...messages import Question
@@ -97,6 +98,8 @@ class _ServiceReplicas:
             return row | {"state": "stopped"}
         elif end is not None and _is_still_failing(task, view["age_s"], end):
             return row | {"state": end["state"], "age_s": end["age_s"]}
+        if self._why_held:
+            row.setdefault("reason", self._why_held)
         if self._record.spec.ports:
             row["published_ports"] = list_published_ports(self._record.spec, self._record.stack, self._published_at)
         return row | {"state": "running" if task.state == TaskState.RUNNING else "starting"}
@@ -114,6 +117,8 @@ class _ServiceReplicas:
             return row | {"state": row["last_end"]["state"], "age_s": row["last_end"]["age_s"]}
         if slot in self._final_slots:  # The history has a limit.
             return row | {"state": "completed" if slot in self._completed_slots else "exited"}
+        if not record.replicas and self._why_held:
+            return row | {"state": "scheduled", "reason": self._why_held}
         if not record.replicas:
             return row | {"state": "scheduled"}
         return row | {"state": "waiting", "reason": self._why_waiting}
@@ -178,6 +183,11 @@ class _ServiceReplicas:
         host."""
         delayed = restarts.waiting(self._state.restarts(self._record.name), self._source.now_ms - SHORTEST_MS)
         return set(delayed[:, restarts.SLOT].tolist())
+
+    @cached_property
+    def _why_held(self) -> str:
+        waits = self._state.waits_for(self._record.name) if self._state.is_unsettled(self._record.number) else ()
+        return f"the next version is {UpdateWaitsForJobs(waits)}" if waits else ""
 
     @cached_property
     def _why_waiting(self) -> str:

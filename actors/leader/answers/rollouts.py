@@ -12,20 +12,19 @@ from msgspec.structs import replace
 from ...causes.delays import DataAway, Restarting, SlowStart, UpdateWaitsForJobs, WaitsForServices
 from ...errors import command_line
 from ...messages import Question
+from ...problems.replicas.held_services import describe_halt, describe_ignored_halt
 from ...responses import ChangedService, ServiceDetail
 from ...rollouts.facts import Delays, Fate, RolloutFacts, Versions
 from ...rollouts.guards import guard_digests
 from ...rollouts.request_failures import is_judged
 from ...state.releases.departures import list_heirs
-from ...state.services.cron import keeps_schedule
-from ...state.services.failed_jobs import find_failed_job
-from ...state.services.running_jobs import list_needs, runs_once
+from ...state.services.running_jobs import runs_once
 from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
 from ...state.tables.pre_start import steps_of
-from ...state.tables.services import Service
+from ...state.tables.services import Service, list_with_dependencies
 from ...state.tables.versions import earlier_specs, previous_template
 from ...state.values import releases
 from ...state.values.records import ServiceRecord
@@ -146,14 +145,14 @@ def _gather_facts(
     facts["versions"] = _list_versions(source, record, version, is_current_new=is_current_new)
     if undoable:
         facts["stack_rollback"] = command_line("rollback", "-p", record.stack, cluster=source.cluster)
-    if record.spec.depends_on and (state.unmet(name) or state.unmet_for_update(name)):
-        facts["is_held"] = True
-    if facts.get("is_held") or (record.spec.is_cron and record.template != record.version):
-        _add_failed_job(facts, source, record)
+    if record.spec.depends_on:
+        _add_waits(facts, source, record)
     if has_crashed and _has_newer_dependency(source, name):
         facts["has_newer_dependency"] = True
     if record.spec.is_job and state.has_outdated_runs(name):
         facts["ending_command"] = command_line("service", "restart", name, cluster=source.cluster)
+    elif record.spec.is_job and state.is_awaited_run(name):
+        facts["ending_command"] = command_line("service", "stop", name, cluster=source.cluster)
     if record.update is not None and record.replacement.has_canary:
         facts["stopping"] = state.count_replaced_ending(record)
     if left_ms := _time_to_completion_ms(source, record):
@@ -179,17 +178,21 @@ def _gather_facts(
     return facts
 
 
-def _add_failed_job(facts: RolloutFacts, source: Source, record: ServiceRecord) -> None:
-    state, table = source.state, source.state.service_table()
-    service = table.known(record.name)
-    if keeps_schedule(service):
+def _add_waits(facts: RolloutFacts, source: Source, record: ServiceRecord) -> None:
+    """Add whether a service waits for others, and which of them cannot move."""
+    state, name = source.state, record.name
+    if ignored := state.list_ignored_halts(name):
+        facts["ignored"] = [describe_ignored_halt(name, halt) for halt in ignored]
+    if not (state.is_held(name) or (record.pending and state.waits_to_start(name))):
         return
-    job = find_failed_job(service, table)
-    if job is None or job.is_looking or record.is_stopped or not record.spec.replicas:
+    facts["is_held"] = True
+    halt = None if record.is_stopped or not record.spec.replicas else state.find_halt(name)
+    if halt is None:
         return
-    facts["failed_job"] = job.name
-    is_blocked = bool(state.unmet(record.name)) or state.template_to_start(record.name) is None
-    if not is_blocked and state.running_count(record.name) < record.replicas:
+    facts["halt"] = {"service": halt.service, "problem": describe_halt(state.service_table().known(name), halt)}
+    if halt.is_job and halt.kind == "failed":
+        facts["failed_job"] = halt.service
+    if state.running_count(name) < record.replicas and state.can_start(name, {}):
         facts["is_returning"] = True
 
 
@@ -199,8 +202,7 @@ def _has_newer_dependency(source: Source, name: str) -> bool:
     if not runs_once(job) or job.done:
         return False
     [crash] = source.state.history(name, 1)
-    needed = [table.find(other) for other, _ in list_needs(job, table)]
-    updates = [other.update for other in needed if other and other.update and not other.spec.is_job]
+    updates = [other.update for other in list_with_dependencies(table, job) if other.update and not other.spec.is_job]
     return any(update.is_active or (update.completed_ms or 0) > crash.at_ms for update in updates)
 
 

@@ -150,7 +150,7 @@ def _service_detail(
                 for candidate in compared
             },
         }
-    unmet = state.unmet(record.name)
+    unmet = state.waits_to_start(record.name)
     if unmet:
         view["depends_on_unmet"] = list(unmet)
     add_progress(view, record, Source(state, address, loop, cluster, now_ms))

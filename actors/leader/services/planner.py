@@ -132,7 +132,7 @@ class Planner(Controller):
             return None
         if plan is not None:
             self._repair = plan
-            for part in plan.services:
+            for part in [part for part in plan.services if part.starts or part.stops or part.retires]:
                 action, why = describe_plan(state, part), describe_reasons(reasons.get(part.service, ()))
                 self.term.explain(action, why, service=part.service)
             return commands.PlaceTasks(term=self.term.number, made_at=state.applied_index, plan=plan)

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Sequence
 import msgspec
 import numpy as np
 
+from ...state.admission.waits import Met
 from ...state.machine import ClusterState
 from ...state.specs.service import Placement, ServiceSpec
 from ...state.tables import gpus
@@ -99,7 +100,7 @@ class ServicePlacer:
         self._knowing: tuple[tuple[str, ...], ...] = ()
         self._started: dict[str, Ints] = {}
         self._loads: Loads | None = None
-        self.met: dict[tuple[str, str], bool] = {}
+        self.met: Met = {}
         """The dependencies that were examined for this plan, see `ClusterState.can_start`."""
 
     def never_fits(self, spec: ServiceSpec, needs: Needs) -> bool:

@@ -17,6 +17,7 @@ from ...state.forks import run_everything
 from ...state.machine import ClusterState
 from ...state.services.updates import monitored_ms
 from ...state.tables import restarts
+from ...state.tables.services import list_jobs, list_with_dependencies
 from ...state.tables.unreported_events import runs_of
 from ...state.values.commands import (
     Command,
@@ -116,21 +117,22 @@ class Forecast:
             run_everything(self.state)
             starts, stops = (sum(counts[which] for counts in self._step.values()) for which in (0, 1))
             at_ms = self.now_ms - self._began_ms
-            self.steps.append(ForecastStep(at_ms=at_ms, starts=starts, stops=stops, services=tuple(self._step)))
+            if self._step or not _only_admits(plan):
+                self.steps.append(ForecastStep(at_ms=at_ms, starts=starts, stops=stops, services=tuple(self._step)))
             yield
         self.is_complete = False
 
     def _complete_jobs(self) -> bool:
         """Let the running replicas of jobs succeed if other services wait for that. Returns whether any has."""
         state, has_ended = self.state, False
+        table = state.service_table()
         waiting = [
             service
-            for service in state.unsettled()
-            if state.unmet(service.name) or state.unmet_for_update(service.name)
+            for service in table.unsettled()
+            if state.is_held(service.name) or state.waits_to_start(service.name)
         ]
-        jobs = [
-            job for service in waiting for job, condition in service.spec.depends_on.items() if condition == "completed"
-        ]
+        needed = [other for service in waiting for other in list_with_dependencies(table, service)]
+        jobs = [job.name for service in needed for job in list_jobs(service, table)]
         for job in dict.fromkeys(jobs):
             record = state.service(job)
             if record is None or (record.spec.restart.condition == "any" and not record.spec.is_job):
@@ -181,7 +183,7 @@ class Forecast:
         stops = [msgspec.structs.replace(part, starts=b"", devices=b"") for part in plan.services]
         starts = [piece for part in plan.services for piece in _pieces(part)]
         for part in (*stops, *starts):
-            if part.starts or part.stops or part.retires:
+            if part.starts or part.stops or part.retires or part.admits:
                 made_at = self.state.applied_index
                 self.do(PlaceTasks(term=self._term, made_at=made_at, plan=Plan(services=(part,))))
                 yield
@@ -199,6 +201,10 @@ class Forecast:
             tally.preempted[event.data["by"]] += event.data["replicas"]
         step = self._step.setdefault(event.data["service"], [0, 0])
         step[event.kind != "tasks-placed"] += event.data["replicas"]
+
+
+def _only_admits(plan: Plan | Command) -> bool:
+    return isinstance(plan, Plan) and not any(part.starts or part.stops or part.retires for part in plan.services)
 
 
 def _pieces(part: ServicePlan) -> list[ServicePlan]:

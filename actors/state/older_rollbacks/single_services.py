@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..domains.kept_guards import keep_guards_since
 from ..domains.publishing import check_ports
 from ..rules import Rules
-from ..services import jobs, served, updates
+from ..services import older_order, served, updates
 from ..services.commands import check_taken_over, check_version, finish_change, set_spec
 from ..services.copy_checks import with_copies_of
 from ..services.standby_checks import check_standbys
@@ -63,7 +63,7 @@ def roll_back_service(tables: ClusterTables, change: Change, command: c.RollBack
     before, restored_version = service.spec.simulate, command.to_version or service.previous[0]
     updates.roll_back(service, change, tables.clock_ms, keeps_count=keeps_count)
     updates.record_restored_version(service, restored_version)
-    jobs.withdraw_waiting_updates(tables, change, service)
+    older_order.withdraw_waiting_updates(tables, change, service)
     tables.tell_load(change, service, before)
     finish_change(tables, change, service)
     return Outcome(services=True, version=service.version)

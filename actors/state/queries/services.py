@@ -10,8 +10,10 @@ import msgspec
 
 from ...causes.delays import Delay, Noticed
 from ...causes.kinds import Cause
+from ..admission import gate, needs, runs, starts
+from ..admission.halts import Halt
+from ..admission.waits import Met, describe_waits
 from ..services import like_compose, nested
-from ..services.dependencies import is_in_way_of_step, is_waiting, unmet, unmet_for_update
 from ..services.retries import waits_for_newer_image
 from ..services.running_jobs import select_outdated_runs
 from ..services.starts import evidence, first_starts
@@ -232,15 +234,39 @@ class ServiceQueries:
         """Whether the usage of any replica is relevant."""
         return bool(self._tables.services.loaded()) or self._tables.nodes.has_real
 
-    def unmet(self, service: str) -> tuple[str, ...]:
-        """What the service waits for before its first replica starts, in words."""
+    def waits_for(self, service: str) -> tuple[str, ...]:
+        """What the wanted version of a service waits for, in words."""
         found = self._tables.services.find(service)
-        return () if found is None else unmet(found, self._tables)
+        return () if found is None else describe_waits(gate.waits_for(self._tables, found))
 
-    def unmet_for_update(self, service: str) -> tuple[str, ...]:
-        """What replicas of the service's new version wait for, in words."""
+    def waits_to_start(self, service: str) -> tuple[str, ...]:
+        """What additional replicas wait for, whichever version they would have, in words."""
         found = self._tables.services.find(service)
-        return () if found is None else unmet_for_update(found, self._tables)
+        return () if found is None else describe_waits(starts.waits_to_start(self._tables, found))
+
+    def is_held(self, service: str, met: Met | None = None) -> bool:
+        """Whether the wanted version of a service waits for anything. `met` is as in `can_start`."""
+        found = self._tables.services.find(service)
+        return found is not None and any(gate.waits_for(self._tables, found, met))
+
+    def find_halt(self, service: str) -> Halt | None:
+        """Find the service that keeps this one waiting until a user acts."""
+        return starts.find_cause(self._tables, self._tables.services.known(service))
+
+    def list_ignored_halts(self, service: str) -> list[Halt]:
+        """List the failures that a service has not waited for, because its deployment has left them out."""
+        return needs.list_ignored(self._tables, self._tables.services.known(service))
+
+    def template_to_admit(self, service: str, met: Met) -> int:
+        """The wanted template of a service, if the next plan admits it. Otherwise 0."""
+        found = self._tables.services.find(service)
+        if found is None or not found.awaits_admission or self.is_held(service, met):
+            return 0
+        return found.next_template
+
+    def is_awaited_run(self, job: str) -> bool:
+        """Whether a job is running, and a new version waits for the end of that run."""
+        return runs.is_awaited_run(self._tables, self._tables.services.known(job))
 
     def has_outdated_runs(self, job: str) -> bool:
         """Whether the new version of a job waits for the end of an earlier one."""
@@ -250,17 +276,17 @@ class ServiceQueries:
     def is_in_way_of_step(self, service: str) -> bool:
         """Whether its replicas have to end now, so that its `pre_start` steps can run."""
         found = self._tables.services.find(service)
-        return found is not None and is_in_way_of_step(found, self._tables)
+        return found is not None and gate.is_in_way_of_step(self._tables, found)
 
-    def can_start(self, service: str, met: dict[tuple[str, str], bool]) -> bool:
+    def can_start(self, service: str, met: Met) -> bool:
         """Whether replicas of this service can start without waiting for other services. `met` is a cache: pass the
         same, initially empty dict to all calls about the same state."""
-        found = self._tables.services.find(service)
+        tables, found = self._tables, self._tables.services.find(service)
         if found is None:
             return True
-        if waits_for_newer_image(found):
+        if waits_for_newer_image(found) or any(starts.waits_to_start(tables, found, met)):
             return False
-        return not is_waiting(found, self._tables, met) and self._tables.version_to_start(found) is not None
+        return tables.version_to_start(gate.as_admitted(tables, found, met)) is not None
 
     def needs(self, number: int) -> Needs:
         return self._tables.needs.all[number]
@@ -288,20 +314,26 @@ class ServiceQueries:
         return nested.records(self._tables)
 
     def template_to_start(self, service: str) -> Template | None:
-        """What additional replicas of the service are created from. None if none can start now."""
-        found = self._tables.services.find(service)
-        version = None if found is None else self._tables.version_to_start(found)
-        if found is None or version is None:
+        """What the next replicas of the service are created from, now or once its new version is admitted. None if that
+        is unknown."""
+        tables, found = self._tables, self._tables.services.find(service)
+        if found is None:
             return None
-        if version != found.template and is_in_way_of_step(found, self._tables):
+        version = tables.version_to_start(gate.as_admitted(tables, found))
+        if version is None and found.awaits_admission:
+            version = found.next_template
+        if version is None:
+            return None
+        if version != found.template and gate.is_in_way_of_step(tables, found):
             version = found.template  # The old replicas end, and do not return.
-        return assignments.template_of_version(self._tables.services.all, found, version)
+        return assignments.template_of_version(tables.services.all, found, version)
 
     def find_older_placement(self, service: str) -> ServiceSpec | None:
         """Return the spec by which additional replicas are placed, if that is not the current one."""
         found = self._tables.services.find(service)
         if found is None or found.update is None:
             return None
+        found = gate.as_admitted(self._tables, found)
         placed = as_placed(self._tables, found)
         return None if placed is found else placed.located
 

@@ -1,8 +1,7 @@
 """Why replicas wait, do not run, or are not updated. The causes and their sentences are in `causes/delays.py`.
 
 Pending replicas are held back by another service, their data or their restart, or else no node can take them. `explain`
-adds the reason of each node, which is the first filter in `state/tables/node_filters.py` that it fails. This is part of
-`state/` because the result of a service call records the sentence.
+adds the reason of each node, which is the first filter in `state/tables/node_filters.py` that it fails.
 """
 
 from __future__ import annotations
@@ -14,23 +13,22 @@ import msgspec
 
 from ...causes import delays
 from ...causes.delays import Delay, Filter, NodeCounts
-from ...causes.excerpts import find_error_line
-from ...causes.stored import describe
-from ..services.dependencies import circle_of, unmet, unmet_for_update
+from ..admission.gate import as_admitted
+from ..admission.starts import waits_to_start
+from ..admission.waits import describe_waits
 from ..services.updates import may_stop_first
 from ..specs import constraints
-from ..specs.circles import CIRCLE_HINT, in_words
-from ..tables import exit_history, restarts
+from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.node_filters import NodeFilters
 from ..tables.notices import notice_of
 from ..tables.services import Service
 from ..tables.tasks import Tasks
-from ..tables.version_that_ran import as_placed
 from ..values.records import Pending, ServiceRecord
 from ..values.task_states import TaskState
-from ..volumes.problems import cannot_leave, cannot_start, data_problem
-from .standbys import obstacles, placed_database, why_members_stay
+from ..volumes.problems import cannot_leave, data_problem
+from .pending_reasons import describe_last_exit, find_hold, why_pending
+from .standbys import placed_database, why_members_stay
 
 if TYPE_CHECKING:
     from .queries import Queries
@@ -49,64 +47,19 @@ def find_delay(service: Service, tables: ClusterTables, now_ms: int | None = Non
 
     now_ms: the time on the cluster clock, if it is later than in the log.
     """
-    return _why_pending(service, tables, now_ms) if service.pending else _why_not_running(service, tables, now_ms)
+    if not service.pending:
+        return _why_not_running(service, tables, now_ms)
+    held_back = why_held_back(service, tables, now_ms)
+    return why_pending(as_admitted(tables, service), tables, held_back, is_recorded=False)
 
 
-def _why_pending(service: Service, tables: ClusterTables, now_ms: int | None, *, is_recorded: bool = False) -> Delay:
-    """Say why replicas are pending. With `is_recorded`, the sentence becomes part of the state, so it must be the same
-    in all versions of Raftyard. It then names all other services, and ignores the room that is reserved for them."""
-    by = tables.preempted.get(service.number)
-    delay = why_held_back(service, tables, now_ms, is_recorded=is_recorded)
-    delay = delay or _why_no_node(as_placed(tables, service), tables, is_recorded=is_recorded)
-    return delays.Preempted(by=by, delay=delay) if by else delay
-
-
-def why_call_waits(services: list[Service], tables: ClusterTables) -> str:
-    """What the result of a call records about the waiting replicas of its services, for the first ten by name."""
-    short = [service for service in services if service.pending]
-    told = [str(_why_pending(service, tables, None, is_recorded=True)) for service in short[:10]]
-    if len(services) > 1:
-        told = [f"{service.name}: {why}" for service, why in zip(short, told, strict=False)]
-    if len(short) > 10:
-        told.append(f"and {len(short) - 10} more services")
-    return "; ".join(told)
-
-
-def why_held_back(
-    service: Service, tables: ClusterTables, now_ms: int | None = None, *, is_recorded: bool = False
-) -> Delay | None:
-    """What the replicas wait for if it is not room on a node: another service, their data, or their restart. `now_ms`
-    and `is_recorded` are as above."""
-    others = unmet(service, tables, None if is_recorded else MOST_NAMED + 1)
-    if others:
-        if not is_recorded and len(others) > MOST_NAMED:
-            others = (*others[:MOST_NAMED], "others")
-        circle = circle_of(service, tables)
-        return delays.WaitsForServices(others=others, circle=f"{in_words(circle)}: {CIRCLE_HINT}" if circle else "")
-    if tables.version_to_start(service) is None:
-        others = unmet_for_update(service, tables) or ("its update, which changes its volumes",)
-        return delays.WaitsForServices(others=others)
-    database = placed_database(tables.volumes, service.name)
-    if database is not None and (found := dict(obstacles(database, tables))):
-        return delays.MembersWait(found)
-    placed = as_placed(tables, service)
-    away = cannot_start(placed, tables) if placed.volumes and database is None else None
-    if away is not None:
-        is_busy = tables.volumes.moving.is_blocked(away.volume) and not is_recorded
-        kind = delays.DataBusy if is_busy else delays.DataAway
-        return kind(pending=_pending(service, is_recorded=is_recorded), data=away)
-    now_ms = tables.clock_ms if now_ms is None else now_ms
-    delay = restarts.delay(service.restarts, now_ms)
-    if delay is None or not 0 < service.pending <= delay.slots:
-        return None
-    was_rejected = not is_recorded and _was_rejected(service)
-    return delays.Restarting(
-        pending=_pending(service, is_recorded=is_recorded),
-        retry_s=max(0.1, round((delay.next_ms - now_ms) / 1_000, 1)),
-        attempts=delay.attempts,
-        was_rejected=was_rejected,
-        last=_last_error(service) if was_rejected else _last_exit(service, is_recorded=is_recorded),
-    )
+def why_held_back(service: Service, tables: ClusterTables, now_ms: int | None = None) -> Delay | None:
+    """What the replicas wait for if it is not room on a node: another service, their data, or their restart."""
+    others = describe_waits(waits_to_start(tables, service), MOST_NAMED)
+    service = as_admitted(tables, service)
+    if not others and tables.version_to_start(service) is None:
+        others = ("its update, which changes its volumes",)
+    return find_hold(service, tables, others, now_ms, is_recorded=False)
 
 
 def _why_not_running(service: Service, tables: ClusterTables, now_ms: int | None) -> Delay | None:
@@ -132,7 +85,9 @@ def _why_not_running(service: Service, tables: ClusterTables, now_ms: int | None
         return delays.DataDivided(volume=data.volume, where=data.where)
     if given_up := service.done - service.completed:
         is_cron = service.spec.is_cron
-        return delays.GivenUp(count=given_up, replicas=service.replicas, last=_last_exit(service), is_cron=is_cron)
+        return delays.GivenUp(
+            count=given_up, replicas=service.replicas, last=describe_last_exit(service), is_cron=is_cron
+        )
     if not service.placed:
         return None
     now_ms = tables.clock_ms if now_ms is None else now_ms
@@ -153,68 +108,8 @@ def _why_slow(service: Service, tables: ClusterTables, now_ms: int) -> Delay | N
     task = service.exits[-1].task if service.exits else None
     ended = [past for past in exit_history.newest(service.history, exit_history.EXITS_KEPT) if past.task == task]
     has_ended = any(starting.of_version(past.version).in_slots([past.slot]) for past in ended)
-    last = _last_exit(service) if has_ended else ""
+    last = describe_last_exit(service) if has_ended else ""
     return delays.SlowStart(count=len(starting), replicas=service.replicas, longest_s=longest_ms // 1_000, last=last)
-
-
-def _last_exit(service: Service, *, is_recorded: bool = False) -> str:
-    """How the last replica ended, as far as this was reported, with the line that says why."""
-    if not service.exits:
-        return ""
-    last = service.exits[-1]
-    how = "last exit" if last.code is None else f"last exit code {last.code}"
-    event, *output = last.reason.strip().split("\n")
-    if is_recorded:  # Old log entries have to yield the same events.
-        line = [event, *output][-1]
-    elif last.code is None or not output:
-        line = event  # What follows is the output of a health check.
-    else:
-        line = find_error_line(output)
-    if line:
-        return f"{how}: {line}"
-    return "" if last.code is None else how
-
-
-def _last_error(service: Service) -> str:
-    """Why the last replica did not start. Further lines of the error are advice."""
-    line = describe(service.exits[-1].reason).strip().partition("\n")[0] if service.exits else ""
-    return f"last error: {line}" if line else ""
-
-
-def _was_rejected(service: Service) -> bool:
-    """Whether the service's last task was rejected, and so never ran."""
-    return any(past.state == TaskState.REJECTED for past in exit_history.newest(service.history, 1))
-
-
-def _pending(service: Service, *, is_recorded: bool) -> delays.Pending:
-    return delays.Pending(count=service.pending, replicas=service.replicas, is_recorded=is_recorded)
-
-
-def _why_no_node(service: Service, tables: ClusterTables, *, is_recorded: bool) -> Delay:
-    nodes, pending = tables.nodes, _pending(service, is_recorded=is_recorded)
-    ready = nodes.count(nodes.ready)
-    if not ready:
-        return delays.NoNodeReady(pending=pending, known=len(nodes.present()))
-    room = nodes.room()
-    free, capacity = int(room.slots.sum()), int(nodes.capacity[nodes.open].sum())
-    reserved = []
-    if not is_recorded:
-        reserved = tables.returning().take(room, service.name, service.spec.priority, service.needs)
-    filters = NodeFilters(tables.volumes, room, service.located, lambda: tables.held(service))
-    if filters.passed:
-        return delays.AboutToBePlaced()
-    counts = filters.counts(is_recorded=is_recorded)
-    if any(failed.kind not in ("down", "slots") for failed in counts):
-        return delays.NoSuitableNode(pending=pending, nodes=NodeCounts(counts))
-    return delays.NoRoom(
-        pending=pending,
-        free=free,
-        capacity=capacity,
-        ready_nodes=ready,
-        kept=sum(needs.slots * int(taken.sum()) for needs, taken in reserved),
-        size=service.size,
-        widest=int(room.slots.max()),
-    )
 
 
 # node by node
@@ -292,7 +187,7 @@ def find_update_delay(state: Queries, service: str, now_ms: int | None = None) -
     record, policy = state.service(service), state.active_update(service)
     if record is None or policy is None:
         return None
-    if jobs := state.unmet_for_update(service):
+    if jobs := state.waits_for(service):
         return delays.UpdateWaitsForJobs(jobs)
     replicas = state.desired_tasks(service)
     new = replicas.of_version(record.template)

@@ -11,10 +11,9 @@ from ..specs.service import ServiceSpec
 from ..specs.volumes import is_among
 from ..tables.cluster_tables import ClusterTables
 from ..tables.releases import ReleaseHistory, Subject, subject_of
-from ..tables.services import Service
+from ..tables.services import Service, list_with_dependencies
 from ..values.releases import BackupWait, Release, ReleaseBackup
 from ..volumes.backed_up import BackedUp, backed_up
-from ..volumes.undone_jobs import list_with_dependencies
 from .reading import Timeline
 
 DEFAULT_WITHIN_S = 60.0
@@ -93,7 +92,7 @@ def _list_failed_up_to(timeline: Timeline, number: int) -> list[Release]:
     earlier = [release for release in timeline.releases if release.number <= number]
 
     def has_failed(release: Release) -> bool:
-        return release.restores is None and timeline.judge_release(release) != "worked"
+        return release.restores is None and timeline.judge_changes(release) != "worked"
 
     return [*takewhile(has_failed, reversed(earlier))][::-1]
 
@@ -103,7 +102,7 @@ def list_undone_releases(timeline: Timeline, target: int, services: Collection[s
     undone: list[Release] = []
     for release in timeline.releases:
         is_return = release.restores == target and not release.restores_one_service
-        if release.number <= target or (is_return and timeline.judge_release(release) == "worked"):
+        if release.number <= target or (is_return and timeline.judge_changes(release) == "worked"):
             undone = []
         elif any(name in services for name in release.changes):
             undone.append(release)

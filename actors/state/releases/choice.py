@@ -44,7 +44,7 @@ from .plans import (
     would_change_stack,
 )
 from .reading import Timeline, read_service, read_stack
-from .repairs import find_repairs, may_return
+from .repairs import find_repairs, may_return, was_repaired_since
 from .steps import Steps, find_last_release, list_usable_steps, select_steps
 from .wording import describe_kept_change
 
@@ -192,10 +192,12 @@ def _list_candidates(timeline: Timeline) -> list[Release]:
     """List the releases that worked, oldest first.
 
     Releases before the first one that worked are also listed if their only failures are services that have never
-    worked. Otherwise, one broken service would prevent undoing any mistake, even `down`.
+    worked. So is any release whose only failures are from earlier ones. Otherwise, one broken service would prevent
+    undoing any mistake, even `down`.
     """
-    worked = [release for release in timeline.releases if timeline.judge_release(release) == "worked"]
-    earlier = takewhile(lambda release: release not in worked, timeline.releases)
+    releases = [release for release in timeline.releases if not was_repaired_since(timeline, release)]
+    worked = [release for release in releases if timeline.judge_changes(release) == "worked"]
+    earlier = takewhile(lambda release: release not in worked, releases)
 
     def has_broken_something(release: Release) -> bool:
         changed = timeline.changed_versions(release).items()
@@ -312,7 +314,7 @@ def _is_unfinished_rollback(timeline: Timeline, release: Release) -> bool:
     if release.restores is None:
         return False
     if release.restores_failure:
-        return timeline.judge_release(release) == "in-progress"  # If it fails again, there must be a way out.
+        return timeline.judge_changes(release) == "in-progress"  # If it fails again, there must be a way out.
     return any(version.progress != "worked" for version in timeline.changed_versions(release).values())
 
 

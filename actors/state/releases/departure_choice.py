@@ -4,7 +4,7 @@ Until a release has worked, the previous one stays whole:
 
     the service                 at the deployment   once the release has worked   if it fails
     is a job that is running    is removed once the run has ended, however the release goes
-    listens on no port          is removed
+    listens on no port          is removed, but only just before an added service starts, if that waits for a job
     is in a successor's way     stops               is removed                    returns, unless its data was opened
     any other                   keeps running       is removed                    keeps running
 
@@ -22,6 +22,8 @@ from msgspec.structs import replace
 
 from ...causes.kinds import NotStarted
 from ...causes.stored import decode
+from ..admission.gate import is_only_held_by_leavers
+from ..rules import Rules
 from ..services.outcomes import CRASHES
 from ..services.running_jobs import list_leaving_jobs, select_runs
 from ..services.starts.first_starts import is_database_starting
@@ -65,6 +67,8 @@ class Candidate(NamedTuple):
     is_running_job: bool = False
     """Whether it is a job with a run in progress. Such a job is kept until the run ends instead, whether or not it
     listens."""
+    as_worker: Leaver | None = None
+    """How it leaves if it does not listen. None if it is then removed at once."""
 
 
 # -- at the deployment
@@ -89,12 +93,46 @@ def choose_leavers(
         if _may_be_needed(timeline, service, specs) and (can_stop(service) or not obstacles):
             candidate = Candidate(
                 leaver=Leaver(name=service.name, obstacles=obstacles),
-                seems_to_listen=service.departure is not None or _seems_to_listen(service, services),
+                seems_to_listen=_was_kept_as_listener(service) or _seems_to_listen(service, services),
                 has_ports=bool(service.spec.ports),
                 has_heirs=any(share_addresses(service.spec, spec) for spec in specs.values()),
+                as_worker=_keep_worker(tables, service, specs, obstacles),
             )
             candidates.append(candidate)
     return candidates
+
+
+def _was_kept_as_listener(service: Service) -> bool:
+    return service.departure is not None and not service.departure.stays_for
+
+
+def _keep_worker(
+    tables: ClusterTables, worker: Service, specs: Mapping[str, ServiceSpec], obstacles: tuple[Obstacle, ...]
+) -> Leaver | None:
+    """Keep a worker while an added service, which may be its successor, waits for a job. That is impossible if anything
+    else needs its resources, such as the job."""
+    if tables.rules < Rules.VERSIONS_ARE_ADMITTED:
+        return None
+    added = [name for name, spec in specs.items() if not spec.is_job and _is_added(tables.services.find(name))]
+    waiting = tuple([name for name in added if specs[name].replicas and _needs_job(name, specs)])
+    if not waiting or any(obstacle.successor not in waiting for obstacle in obstacles):
+        return None
+    return Leaver(name=worker.name, stays_for=waiting)
+
+
+def _is_added(service: Service | None) -> bool:
+    return service is None or not (service.admitted or service.has_begun)
+
+
+def _needs_job(name: str, specs: Mapping[str, ServiceSpec]) -> bool:
+    """Check whether a service waits for the completion of another one, directly or not."""
+    reached = [name]
+    for needed in reached:
+        conditions = specs[needed].depends_on if needed in specs else {}
+        if "completed" in conditions.values():
+            return True
+        reached += [other for other in conditions if other not in reached]
+    return False
 
 
 def can_stop(service: Service) -> bool:
@@ -155,6 +193,10 @@ def choose_next_step(tables: ClusterTables, service: Service, now_ms: int) -> De
     assert departure is not None
     if service.spec.is_job:
         return departure if select_runs(tables, service) else None
+    if departure.stays_for:
+        added = [*filter(None, map(tables.services.find, departure.stays_for))]
+        is_due = not added or any(is_only_held_by_leavers(tables, other) for other in added)
+        return None if is_due else departure
     judgement = judge_departure(tables, service, now_ms)
     if judgement == "worked":
         return None
@@ -180,7 +222,8 @@ def judge_departure(tables: ClusterTables, service: Service, now_ms: int) -> Jud
     departures = [other.departure for other in tables.services.of_stack(service.stack) if other.departure]
     if is_mixed or any(other.phase == "returned" for other in departures):
         return "failed"
-    changed = [name for release in timeline.releases if release.number >= departure.release for name in release.changes]
+    since = [release for release in timeline.releases if release.number >= departure.release]
+    changed = [name for release in since for name in timeline.judged_versions(release)]
     # A job that is finishing may need the other services that are leaving.
     judgements: list[Judgement] = ["pending" if list_leaving_jobs(tables, service.stack) else "worked"]
     if any(now_ms < other.held_until_ms for other in departures):

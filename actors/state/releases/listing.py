@@ -13,21 +13,18 @@ from ..values.releases import Release, Version
 from .reading import ReleaseOutcome, Timeline
 
 ListedOutcome = ReleaseOutcome | Literal["untested"]
-_WORST_FIRST: tuple[ListedOutcome, ...] = ("failed", "crashing", "overtaken", "in-progress", "worked", "untested")
-"""The outcomes, worst first. A release is only untested if none of the services that it has changed has run. Otherwise,
-`list_untested` names the services that have not."""
+_WORST_FIRST: tuple[ListedOutcome, ...] = ("failed", "in-progress", "worked", "untested")
+"""What remains to be said of a release that has worked. It is only untested if none of the services that it has changed
+has run. Otherwise, `list_untested` names the services that have not."""
 
 
 def state_release_outcome(timeline: Timeline, release: Release, now_ms: int) -> ListedOutcome:
-    """Return the worst outcome among the services that a release is responsible for."""
-    if release.lost_failure:
-        return "failed"
-    changed = timeline.changed_versions(release)
-    outcomes = [state_version_outcome(timeline, name, version, now_ms) for name, version in changed.items()]
-    if release.restores is not None and not release.restores_one_service:
-        # A rollback has also failed if it has left a service broken.
-        left = {name: version for name, version in timeline.versions_in(release).items() if name not in changed}
-        outcomes += [timeline.judge_version(name, version) for name, version in left.items() if version.has_failed]
+    """Return the outcome of a release, and qualify a success that lacks evidence."""
+    outcome = timeline.judge_release(release)
+    if outcome != "worked":
+        return outcome
+    changed = timeline.changed_versions(release).items()
+    outcomes = [state_version_outcome(timeline, name, version, now_ms) for name, version in changed]
     return min(outcomes, key=_WORST_FIRST.index, default="worked")
 
 

@@ -17,6 +17,7 @@ from ..tables.services import Service, version_of_stack
 from ..values.releases import Release, Version
 
 ReleaseOutcome = Literal["worked", "in-progress", "failed", "crashing", "overtaken"]
+_WORST_FIRST: tuple[ReleaseOutcome, ...] = ("failed", "crashing", "overtaken", "in-progress", "worked")
 
 
 class Timeline(ReleaseHistory):
@@ -44,17 +45,29 @@ class Timeline(ReleaseHistory):
             return "crashing" if version.runs.keeps_crashing else "worked"
         return "in-progress" if self.is_current(name, version) else "overtaken"
 
+    def judged_versions(self, release: Release) -> dict[str, Version]:
+        """Return the versions that had to work for a release to succeed, by service."""
+        versions = self.versions_in(release).items()
+        return {name: version for name, version in versions if name in release.changes or name in release.retried}
+
     def judge_release(self, release: Release) -> ReleaseOutcome:
-        """Return the worst outcome among the services that a release has changed."""
-        if release.lost_failure:
-            return "failed"
-        outcomes = [self.judge_version(*changed) for changed in self.changed_versions(release).items()]
-        worst_first: list[ReleaseOutcome] = ["failed", "crashing", "overtaken", "in-progress", "worked"]
-        return min(outcomes, key=worst_first.index) if outcomes else "worked"
+        """Return the outcome of a release: the worst among its `judged_versions`."""
+        return self._judge_versions(release, self.judged_versions(release))
+
+    def judge_changes(self, release: Release) -> ReleaseOutcome:
+        """Like `judge_release`, but without the services that an earlier release has broken."""
+        return self._judge_versions(release, self.changed_versions(release))
+
+    def _judge_versions(self, release: Release, versions: dict[str, Version]) -> ReleaseOutcome:
+        outcomes: list[ReleaseOutcome] = ["failed"] if release.lost_failure else []
+        for name, version in versions.items():
+            is_cleared = name in release.failures and not version.has_failed
+            outcomes.append("failed" if is_cleared else self.judge_version(name, version))
+        return min(outcomes, key=_WORST_FIRST.index, default="worked")
 
     def is_undone_automatically(self) -> bool:
         """Check whether the newest releases have failed, and automatic rollbacks have restored all that worked."""
-        failed = takewhile(lambda release: self.judge_release(release) != "worked", reversed(self.releases))
+        failed = takewhile(lambda release: self.judge_changes(release) != "worked", reversed(self.releases))
         last_versions = [self.last_version(name) for release in failed for name in release.changes]
         return bool(last_versions) and all(version and version.is_sound_fallback for version in last_versions)
 

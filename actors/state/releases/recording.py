@@ -22,8 +22,9 @@ from ..values.changes import Change
 from ..values.releases import ADDED, REMOVED, RESCALED, Origin, Release, Runs, Version
 from .backups import review_wait
 from .differences import list_differences
-from .lasting_failures import keep_failures
-from .reading import list_services
+from .failures import close_releases, select_retried
+from .older_failures import keep_failures
+from .reading import Timeline, list_services
 from .retention import forget_old_releases
 
 DEPLOYMENTS = (c.PutStack, c.PutService, c.RestoreRelease)
@@ -270,10 +271,32 @@ class _Recorder:
                 rescaled=self._rescaled if self._stack else {},
                 withdrawn_volumes={name: volumes for name, volumes in withdrawn.items() if volumes},
             )
+            if tables.rules >= Rules.FAILURES_ARE_FINAL:
+                timeline = Timeline(tables, self._stack, history, services)
+                close_releases(timeline)
+                retried = select_retried(
+                    timeline, self._list_unchanged(services), is_rollback=release.restores is not None
+                )
+                release = replace(release, retried=retried)
             history.releases.append(self._with_document(release))
-        if self._stack:
+        if self._stack and tables.rules < Rules.FAILURES_ARE_FINAL:
             keep_failures(tables, history, services)
+        if self._stack:
             self._announce(history.releases[-1])
+
+    def _list_unchanged(self, services: list[Service]) -> list[str]:
+        """List the services that the user's command has deployed without a change."""
+        command = self._command
+        if isinstance(command, c.PutStack):
+            deployed = [name for name, _ in command.services]
+        elif isinstance(command, c.RestoreRelease) and command.is_whole_stack:
+            deployed = [service.name for service in services]
+        elif isinstance(command, c.Observe):
+            at_ms = self._release.origin.at_ms
+            deployed = [service.name for service in services if at_ms and service.deployed_ms == at_ms]
+        else:
+            deployed = []
+        return [name for name in deployed if name not in self._changes]
 
     def _with_document(self, release: Release) -> Release:
         """Add the Compose file of the stack, unless a single service has changed without it."""

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ..tables.services import Service
-from ..values.releases import Version
+from ..tables.services import Service, list_with_dependencies
+from ..values.releases import Release, Version
 from .reading import Timeline
 
 
@@ -37,6 +37,22 @@ def find_repairs(timeline: Timeline) -> dict[str, Repair]:
 def may_return(version: Version) -> bool:
     """Check whether a version has worked. A first one that had no time to start gets the benefit of the doubt."""
     return version.has_worked or (version.id == 1 and version.progress == "starting")
+
+
+def was_repaired_since(timeline: Timeline, release: Release) -> bool:
+    """Check whether a service that failed in a release works now, and the repair may have been that of another service.
+    A rollback to this release would undo that repair."""
+    recorded = timeline.versions_in(release)
+    for name in release.failures:
+        if name not in recorded or name not in timeline.services or not timeline.versions[name][-1].has_worked:
+            continue
+        if recorded[name].has_worked:
+            return True
+        needed = list_with_dependencies(timeline.tables.services, timeline.services[name])[1:]
+        servers = [other.name for other in needed if not other.spec.is_job and other.name in recorded]
+        if any(not timeline.is_current(server, recorded[server]) for server in servers):
+            return True
+    return False
 
 
 def _is_down(timeline: Timeline, service: Service, version: Version) -> bool:

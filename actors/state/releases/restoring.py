@@ -6,7 +6,7 @@ from ..access import owners
 from ..access.ownership import check_owner
 from ..domains.kept_guards import update_removed_guards
 from ..domains.publishing import check_ports
-from ..services import commands as service_commands, jobs, served, updates
+from ..services import commands as service_commands, older_order, served, updates, withdrawals
 from ..services.image_lookups import replace_image
 from ..services.outcomes import record_outcome
 from ..services.retries import retry_failures
@@ -29,7 +29,12 @@ from .reading import find_last_change
 def restore_release(tables: ClusterTables, change: Change, command: c.RestoreRelease) -> Outcome:
     """Give a stack or a service the specs and exact images in the command."""
     _check_unchanged(tables, command)
+    rejected = None if command.continues else tables.services.find(command.service)
+    waiting = [] if rejected is None else withdrawals.list_waiting(tables, rejected)
     outcome = _restore_definitions(tables, change, command)
+    restored = [definition.name for definition in command.services]
+    others = [service for service in waiting if service.name not in restored and not service.is_removed]
+    withdrawals.withdraw(tables, change, others, command.service)
     for name in command.stays_stopped:
         # If only its containers were stopped, its update would wait for them forever.
         stop_replicas(tables, change, tables.services.known(name))
@@ -123,6 +128,7 @@ def _return_service(tables: ClusterTables, change: Change, service: Service, def
     """Replace the replicas of one service by its policy for rollbacks. Replicas that still have the version stay."""
     spec, load = definition.spec, service.spec.simulate
     record_outcome(tables, service)
+    service.withdrawn_for = ""
     owners.record(tables, service.stack, (spec,))
     withdraw_forgotten_volumes(change, service, spec)
     has_same_replicas = is_same_template(service.spec, spec) and definition.image in ("", pinned_image(service))
@@ -139,7 +145,8 @@ def _return_service(tables: ClusterTables, change: Change, service: Service, def
         service.set_restarts(b"")
         updates.begin(service, change, "rollback_started", tables.clock_ms)
         updates.record_restored_version(service, definition.version)
-        jobs.withdraw_waiting_updates(tables, change, service)
+        if service.admitted is None:
+            older_order.withdraw_waiting_updates(tables, change, service)
         tables.tell_load(change, service, load)
         service_commands.finish_change(tables, change, service)
     _restore_details(tables, change, service, definition)

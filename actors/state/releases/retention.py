@@ -21,7 +21,7 @@ def forget_old_releases(tables: ClusterTables, stack: str, history: ReleaseHisto
     if len(history.releases) <= MAX_RELEASES:
         return
     timeline = Timeline(tables, stack, history, list_services(tables, stack) if stack else [])
-    working = [release.number for release in history.releases if timeline.judge_release(release) == "worked"]
+    working = [release.number for release in history.releases if timeline.judge_changes(release) == "worked"]
     oldest = next(release for release in history.releases if release.number not in working[-KEPT_WORKING:])
     history.releases.remove(oldest)
     unneeded = {}
@@ -52,7 +52,8 @@ def _forget_service(history: ReleaseHistory, name: str) -> None:
     failed = [version.id for version in history.versions[name] if not version.has_worked]
     for position, release in enumerate(history.releases):
         if name in release.services:
-            has_failed = release.lost_failure or (name in release.changes and release.services[name] in failed)
+            is_failure = name in release.failures or release.services[name] in failed
+            has_failed = release.lost_failure or (name in release.changes and is_failure)
             history.releases[position] = replace(release, lost_failure=has_failed, document="", variables={})
     _drop_versions(history, {name: [version.id for version in history.versions[name]]})
 

@@ -36,23 +36,26 @@ from . import (
     host_faults,
     image_lookups,
     nested,
+    older_order,
     pre_start,
     removals,
     running_jobs,
     served,
     updates,
 )
+from .admitted import admit_if_alone
 from .copy_checks import check_copied_once, check_keeps_copies
-from .cron import adopt_newest_version, has_waiting_run, replace_run
+from .cron import replace_run
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
 from .retries import retry_failures
-from .single_restarts import is_held_by_job, restart_held_replicas, restart_replica
+from .single_restarts import is_held, restart_held_replicas, restart_replica
 from .standby_checks import check_standbys
 from .starts.evidence import prepare_deployment
 from .stopping import check_may_start, start_on_request, start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
+from .withdrawals import withdraw_if_rolled_back
 
 TEMPLATES_UNUSED = 10
 """Once a service has more templates than this, its tasks are examined to find and remove the unused ones. The end of an
@@ -108,6 +111,8 @@ def put_accepted(
     service = service or tables.add_service(command.name)
     if not command.scales:
         prepare_deployment(tables, service, spec)
+        is_started |= bool(service.withdrawn_for)
+        service.withdrawn_for, service.left_out = "", ()
     if service.may_fail:
         service.may_fail = False
     if tables.rules >= Rules.WRITERS_ARE_CHECKED and (stack or spec.volumes != service.spec.volumes):
@@ -229,13 +234,13 @@ def restart_service(tables: ClusterTables, change: Change, command: c.RestartSer
         return Outcome(services=True, version=service.version)
     if not service.replicas:
         raise Refused("invalid", f"{command.name} has no replicas; scale it to 1 or more")
-    if command.in_place and is_held_by_job(tables, service):
+    if command.in_place and is_held(tables, service):
         restart_held_replicas(tables, change, service)
         return Outcome(services=True, version=service.version)
     restart(tables, change, service, in_place=command.in_place and command.slot is None)
     if command.in_place:  # The other kind is a part of `up --force-recreate`.
         running_jobs.interrupt_runs(tables, change, service)
-        service.skips_jobs = updates.may_skip_jobs(tables, service)
+        service.skips_jobs = service.admitted is None and older_order.may_skip_jobs(tables, service)
     return Outcome(services=True, version=service.version)
 
 
@@ -279,6 +284,7 @@ def fail_update(tables: ClusterTables, change: Change, command: c.FailUpdate) ->
         return Outcome(duplicate=True, version=service.version)
     if not (command.node and host_faults.suspect_host(tables, service, tables.nodes.known(command.node).number)):
         updates.fail(service, change, command.reason, tables.clock_ms, may_continue=command.may_continue)
+        withdraw_if_rolled_back(tables, change, service, command.template)
     tables.services.settle(service)
     return Outcome(services=True, version=service.version)
 
@@ -381,7 +387,7 @@ def set_spec(
         completed = restarts.slots_of(service.restarts, restarts.COMPLETED)
         service.set_restarts(restarts.only(service.restarts, completed))
     remember_image(service, tables.rules)
-    is_run_waiting = has_waiting_run(tables, service)
+    is_run_waiting = service.admitted is None and older_order.has_waiting_run(tables, service)
     if keeps_template:
         service.become(spec, change.index, keeps_template=True, scales=scales)
     elif updates.become(service, spec, change.index, scales=scales, keeps_previous=keeps_previous, image=kept_image):
@@ -390,11 +396,12 @@ def set_spec(
     elif not is_scaling:
         updates.go_on(service, change, tables.clock_ms)
     if is_run_waiting:
-        adopt_newest_version(tables, service)
+        older_order.adopt_newest_version(tables, service)
     if kept_image and not service.next_image:
         service.kept_image = service.next_template, kept_image
     if service.template == service.version:
         served.mark_unproven(tables, service)
+    admit_if_alone(tables, service)
     tables.tell_load(change, service, before)
     finish_change(tables, change, service)
 

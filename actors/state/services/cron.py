@@ -16,7 +16,7 @@ from ..tables.services import Service
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import CronStatus, Outcome, Refused
-from .failed_jobs import list_unfinished_jobs
+from .older_order import adopt_newest_version
 
 DURATIONS_KEPT = 10
 
@@ -99,7 +99,9 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *
     if left and (replaces or spec.overlap == "replace"):
         tables.stop_all(change, service)
         left = 0
-    if service.template != service.version:
+    if service.admitted:
+        service.template = service.admitted
+    elif service.admitted is None and service.template != service.version:
         adopt_newest_version(tables, service)
     service.set_restarts(restarts.not_done(service.restarts) if left else b"")
     service.set_replicas(left + spec.replicas)
@@ -109,26 +111,6 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *
     tables.suspect((service.number,))
     tables.services.settle(service)
     change.emit("cron-run", service=service.name, due_ms=run_ms, replicas=spec.replicas)
-
-
-def adopt_newest_version(tables: ClusterTables, service: Service) -> None:
-    """Give the run that is due the newest spec. Like any new version, it waits for the jobs that it depends on."""
-    service.remember_template()
-    service.template = service.version
-    if tables.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED and list_unfinished_jobs(service, tables.services):
-        service.has_begun = False
-
-
-def has_waiting_run(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a run is due, and still waits for its dependencies."""
-    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or not service.spec.is_cron:
-        return False
-    return bool(service.replicas and service.spec.depends_on) and not service.has_begun
-
-
-def keeps_schedule(service: Service) -> bool:
-    """Check whether this is a cron service whose newest version has run before, and so no longer waits for jobs."""
-    return service.spec.is_cron and service.has_begun and service.template == service.version
 
 
 def _with_duration(cron: CronStatus, service: Service) -> CronStatus:

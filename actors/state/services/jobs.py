@@ -1,4 +1,4 @@
-"""Jobs: their time limit, their retries, and the wait of a service's new version for the jobs that it depends on."""
+"""Jobs: their time limit and their retries."""
 
 from __future__ import annotations
 
@@ -7,31 +7,14 @@ from typing import TYPE_CHECKING
 from ..rules import Rules
 from ..tables import exit_history, restarts
 from ..tables.exit_history import EXITS_KEPT, Exit
-from ..tables.services import Service, is_completed, jobs_under_way
+from ..tables.services import Service, has_failed, is_completed
 from ..tables.tasks import Tasks
-from ..tables.versions import is_unproven
 from ..values.changes import Change
 from ..values.task_states import TaskState
-from . import served, updates
-from .failed_jobs import has_failed
+from . import updates
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
-
-
-def withdraw_waiting_updates(tables: ClusterTables, change: Change, job: Service) -> None:
-    """Roll back the updates that wait for a job which is being rolled back. Otherwise, the job's previous version would
-    complete, and let them proceed without their migration."""
-    is_going_back = job.spec.is_job and job.update is not None and job.update.state == "rollback_started"
-    if not is_going_back or tables.rules < Rules.ROLLBACKS_RESTORE_WHAT_SERVED:
-        return
-    for service in tables.services.unsettled():
-        is_waiting = job.name in jobs_under_way(service, tables.services) and service.stack == job.stack
-        is_untried = is_unproven(service) and served.has_way_back(service)
-        if is_waiting and is_untried and not tables.replicas_of(service).of_version(service.template):
-            updates.roll_back(service, change, tables.clock_ms, keeps_count=True)
-            tables.suspect((service.number,))
-            tables.services.settle(service)
 
 
 def resume_if_completed(tables: ClusterTables, change: Change, job: Service, ended: Tasks) -> None:

@@ -46,6 +46,8 @@ def _observe_evidence(tables: ClusterTables, service: Service, version: Version)
         return replace(version, progress="failed", trial="")
     if (version.progress == "worked" and not version.trial) or service.is_stopped:
         return version
+    if service.spec.is_cron and service.awaits_admission and not version.trial:
+        return version
     if service.spec.is_cron:
         return _observe_cron_runs(service, version)
     if version.trial:

@@ -2,7 +2,7 @@
 
 Each step is a job that the service depends on. Two things set it apart from other jobs. A service and its steps are
 renewed together, whichever of them has changed. And if they share data, the old replicas end before the first step
-starts (`dependencies.py`), as soon as their hosts have all new images (`leader/services/image_preparation.py`).
+starts (`admission/gate.py`), as soon as their hosts have all new images (`leader/services/image_preparation.py`).
 """
 
 from __future__ import annotations

@@ -13,14 +13,13 @@ from ..rules import Rules
 from ..specs.service import ServiceSpec, is_temporary
 from ..specs.volumes import Volume, anonymous_in_slot, has_anonymous_volumes, is_anonymous, slot_with
 from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service, with_count_of
+from ..tables.services import Service, has_failed, with_count_of
 from ..tables.versions import pinned_image
 from ..tables.volume_places import anonymous_places
 from ..values.changes import Change
 from ..values.departures import Departure, Leaver
 from ..values.removals import KEPT_DAYS, Definition, RemovedService
 from . import served
-from .failed_jobs import has_failed
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
 from .stopping import stop_replicas
@@ -130,7 +129,7 @@ def begin_departure(tables: ClusterTables, change: Change, service: Service, lea
     else:
         phase = "serving" if known.phase == "returned" else known.phase
         departure = replace(known, last_index=change.index, phase=phase, displaced={})
-    departure = replace(departure, since_ms=tables.clock_ms, obstacles=leaver.obstacles)
+    departure = replace(departure, since_ms=tables.clock_ms, obstacles=leaver.obstacles, stays_for=leaver.stays_for)
     if leaver.obstacles:
         departure = replace(departure, phase="stopped")
         stop_replicas(tables, change, service)

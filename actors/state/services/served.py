@@ -32,6 +32,8 @@ def is_held_back(tables: ClusterTables, service: Service) -> bool:
     """Check whether a service has not started yet because it waits for a job, or for a service that has failed."""
     if service.has_begun or not service.spec.replicas:
         return False
+    if service.admitted == 0 and service.spec.depends_on:
+        return True
     dependencies = [tables.services.find(name) for name in service.spec.depends_on]
     return any(other is None or other.spec.is_job or other.history for other in dependencies)
 

@@ -1,17 +1,19 @@
 """Restarts replicas without an update, so that the service keeps its version: a single replica, or all replicas of a
-service whose update waits for a job."""
+service whose new version waits."""
 
 from __future__ import annotations
 
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import steps_of
-from ..tables.services import Service, jobs_under_way
+from ..tables.services import Service
 from ..tables.version_that_ran import has_older_to_start
-from ..tables.versions import is_unproven
+from ..tables.versions import only_restarts
 from ..values.changes import Change
 from ..values.records import Refused
 from .like_compose import number_replica, set_stopped
+from .older_order import is_held_by_job
+from .running_jobs import describe_run, find_running_user
 
 
 def restart_replica(tables: ClusterTables, change: Change, service: Service, number: int) -> None:
@@ -20,12 +22,15 @@ def restart_replica(tables: ClusterTables, change: Change, service: Service, num
     _restart_slots(tables, change, service, [_find_slot(tables, service, number)])
 
 
-def is_held_by_job(tables: ClusterTables, service: Service) -> bool:
-    """Check whether the previous version runs until a job has completed. Another update would restart nothing."""
-    if service.spec.standbys or not jobs_under_way(service, tables.services):
+def is_held(tables: ClusterTables, service: Service) -> bool:
+    """Check whether the admitted version runs while a newer one waits. Another update would restart nothing."""
+    if service.admitted is None:
+        return is_held_by_job(tables, service)
+    if not service.awaits_admission or service.awaits_backup or service.spec.standbys:
         return False
-    needs_job = is_unproven(service) or bool(steps_of(service, tables.services))
-    return needs_job and has_older_to_start(tables, service)
+    if only_restarts(service, service.admitted) and not steps_of(service, tables.services):
+        return False
+    return has_older_to_start(tables, service) and find_running_user(tables, service) is None
 
 
 def restart_held_replicas(tables: ClusterTables, change: Change, service: Service) -> None:
@@ -53,7 +58,9 @@ def _check_service(tables: ClusterTables, service: Service) -> None:
         raise Refused("invalid", f"the replicas of {name} have to restart in order; restart the whole service")
     if spec.is_job:
         raise Refused("invalid", f"{name} is a job, whose replicas run together; restart the whole service")
-    if service.update is not None and service.update.is_active and not is_held_by_job(tables, service):
+    if service.admitted is not None and (job := find_running_user(tables, service)):
+        raise Refused("invalid", f"{name} is in use; wait for {describe_run(job.name, 'stop')}")
+    if service.update is not None and service.update.is_active and not is_held(tables, service):
         raise Refused("invalid", f"{name} is being updated, which replaces its replicas; wait until that has ended")
 
 

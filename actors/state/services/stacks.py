@@ -67,6 +67,9 @@ def put_stack(
         service = tables.services.find(name)
         assert service is not None
         service.stack = command.name
+        if service.admitted is not None:
+            service.left_out = command.keeps
+            is_changed |= bool(command.keeps) and service.awaits_admission
         keep_build(tables, change, service, command)
         if command.looks_up:  # A rollback has no document.
             service.has_inferred_restart = name in command.inferred_restarts

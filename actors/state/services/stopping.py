@@ -6,13 +6,13 @@ import msgspec
 
 from ..rules import Rules
 from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service, desired
+from ..tables.services import Service, desired, has_failed
 from ..values.changes import Change
 from ..values.records import Refused
 from . import updates
-from .failed_jobs import has_failed
 from .like_compose import forget_stops
-from .served import remember_if_served
+from .older_order import may_skip_jobs
+from .served import has_way_back, remember_if_served
 
 
 def stop_replicas(tables: ClusterTables, change: Change, service: Service) -> bool:
@@ -43,9 +43,16 @@ def start_replicas(tables: ClusterTables, change: Change, service: Service) -> b
 
 
 def start_on_request(tables: ClusterTables, change: Change, service: Service) -> bool:
-    """Like `start_replicas`, but a version that has served does not wait for a job that has failed since."""
+    """Like `start_replicas`, but the user also wants the version that has served, even if it was stopped for a release
+    that has failed."""
     is_started = start_replicas(tables, change, service)
-    if service.has_begun or not updates.may_skip_jobs(tables, service):
+    update = service.update
+    if service.admitted is not None:
+        if update is None or update.previous_ran or not (service.awaits_admission and has_way_back(service)):
+            return is_started
+        service.update = msgspec.structs.replace(update, previous_ran=True)
+        return True
+    if service.has_begun or not may_skip_jobs(tables, service):
         return is_started
     service.skips_jobs = True
     tables.suspect((service.number,))

@@ -13,6 +13,7 @@ from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import commands as service_commands
+from .admitted import admit
 
 LONGEST_S = 86_400
 _OWN = (
@@ -36,6 +37,7 @@ def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryServ
     service = tables.add_service(command.name)
     service.stack, service.declared_volumes = source.stack, source.declared_volumes
     service_commands.set_spec(tables, change, service, spec_beside(source.name, source.spec))
+    admit(tables, service, service.template)
     image = dict((source.kept_image, *source.images)).get(source.template)
     if image:
         service.pin(service.template, image)

@@ -18,8 +18,8 @@ from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.replacements import CAUTIOUS, Order, Replacement
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
-from ..tables.pre_start import steps_of
-from ..tables.services import Service, UpdateStatus, is_completed, jobs_under_way, with_count_of
+from ..tables.older_holds import still_needs_jobs
+from ..tables.services import Service, UpdateStatus, has_failed, is_completed, with_count_of
 from ..tables.tasks import Tasks
 from ..tables.versions import is_like_current, is_unproven, pinned_image, remember_image
 from ..values.changes import Change
@@ -27,7 +27,6 @@ from ..values.records import Listening, ServiceRecord
 from ..values.task_states import TaskState
 from . import served
 from .copy_checks import with_copies_of
-from .failed_jobs import find_failed_job, has_failed, list_unfinished_jobs
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
@@ -222,6 +221,8 @@ def roll_back(
     if image:
         service.pin(service.template, image)  # Guards that are kept can make it a new template.
     service.previous, service.awaits_backup = None, False
+    if service.admitted:
+        service.admitted = service.template
     begin(service, change, "rollback_started", clock_ms, cause)
 
 
@@ -266,17 +267,11 @@ def renew(service: Service, change: Change, tables: ClusterTables, image: str = 
     record_previous(service, tables, before[0], completed)
 
 
-def may_skip_jobs(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a user can start or restart a service although its job has failed, because the service's current
-    version has served before that."""
-    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or service.spec.is_job or is_unproven(service):
-        return False
-    return not steps_of(service, tables.services) and find_failed_job(service, tables.services) is not None
-
-
 def stays_previous(tables: ClusterTables, service: Service) -> bool:
     """Check whether `previous` should stay the rollback target of the next update, because the current version has not
     proved itself."""
+    if service.admitted and service.awaits_admission and service.previous is not None:
+        return True
     if tables.rules < Rules.UPDATES_RETURN_TO_WHAT_RAN:
         is_doubtful = is_unproven(service) or _is_on_trial(service)
         is_skipped = tables.rules >= Rules.PAUSED_UPDATES_STOP and has_failed(service)
@@ -306,7 +301,7 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
 
     Replicas on nodes that are down do not delay this, and are replaced when their nodes return. The same goes for a
     global service's replicas on paused nodes."""
-    if service.update is None or not service.update.is_active:
+    if service.update is None or not service.update.is_active or service.awaits_admission:
         return False
     nodes, monitor_ms = tables.nodes, monitored_ms(policy_of(service))
     # If a canary has failed, the replicas that remain have run for long enough.
@@ -321,18 +316,9 @@ def is_complete(service: Service, tables: ClusterTables, now_ms: int) -> bool:
         return False
     if len(placed.of_version(service.template).running()) < len(placed):
         return False
-    if not placed and _still_needs_jobs(service, tables):
+    if not placed and service.admitted is None and still_needs_jobs(service, tables.services, tables.rules):
         return False
     return now_ms >= placed.last_change_ms(since_ms) + monitor_ms
-
-
-def _still_needs_jobs(service: Service, tables: ClusterTables) -> bool:
-    """Check whether the next replica would start without its migration if the update ended now. If a file gives
-    neither of them replicas, its release must still end."""
-    if tables.rules < Rules.MIGRATIONS_ARE_NOT_SKIPPED or not jobs_under_way(service, tables.services):
-        return False
-    jobs = list_unfinished_jobs(service, tables.services)
-    return any(service.spec.replicas or job.spec.replicas or has_failed(job) for job in jobs)
 
 
 def monitored_ms(policy: UpdatePolicy) -> float:

@@ -35,11 +35,11 @@ from .databases import DatabaseTable, UpgradeTable
 from .history import HistoryTable
 from .known_stacks import adopt_takeovers
 from .nodes import NodeTable
-from .pre_start import takes_turns
+from .older_holds import jobs_under_way, takes_turns
 from .rebalance import Rebalance
 from .releases import ReleaseTable
 from .reserved_room import Returning
-from .services import Service, ServiceTable, jobs_under_way
+from .services import Service, ServiceTable
 from .successors import nodes_of_next
 from .tasks import Task, Tasks, TaskTable
 from .versions import is_unproven
@@ -134,6 +134,8 @@ class ClusterTables:
         service.with_directories = self.rules >= Rules.DIRECTORIES_ARE_DATA
         if self.rules >= Rules.REPLACEMENTS_ARE_RECORDED:
             service.recorded_replacement = CAUTIOUS
+        if self.rules >= Rules.VERSIONS_ARE_ADMITTED:
+            service.admitted = 0
         removed = self.removed.get(name)
         if removed is not None:
             service.inherited_number, service.has_volumes = removed.data_number, removed.definition.has_volumes
@@ -242,23 +244,26 @@ class ClusterTables:
         would be placed."""
         if service.awaits_backup and not version_that_ran.has_older_to_start(self, service):
             return None
-        if service.update is None:
-            return service.template
+        is_waiting = service.awaits_admission
+        if is_waiting and service.spec.is_cron:
+            return service.template if service.admitted else None
         if version_that_ran.is_decided_here(self, service):
             version = version_that_ran.choose_version(self, service)
+        elif service.update is None or service.admitted is not None:
+            return None if is_waiting else service.template
         else:
             version = self._version_to_start(service)
         if version == service.template:
             return version
         if version is not None and service.changes_standbys_since(version):
-            return service.template  # Members and other replicas never run side by side.
+            return None if is_waiting else service.template  # Members and other replicas never run side by side.
         if version is None or self.rules < Rules.VOLUMES_ARE_RECORDED:
             return version
         placed = version_that_ran.as_placed(self, service)
         return version if volume_places.volumes_at(service, version) == placed.volumes else None
 
     def _version_to_start(self, service: Service) -> int | None:
-        """Choose the template for jobs, for updates that proceed, and under older rules."""
+        """Choose the template for jobs and for updates that proceed, before `Rules.VERSIONS_ARE_ADMITTED`."""
         # Replicas are placed by the needs of the current version, so these must be the same.
         previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
         if service.spec.is_job and self.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED:

@@ -21,9 +21,3 @@ def steps_of(service: Service, services: ServiceTable) -> list[Service]:
 def stops_for_steps(service: Service, services: ServiceTable) -> bool:
     """Check whether the steps of a service write to its data, so that they must not run beside its replicas."""
     return any(is_written_alone(mount) for step in steps_of(service, services) for mount in step.spec.volumes)
-
-
-def takes_turns(service: Service, services: ServiceTable) -> bool:
-    """Check whether a service is a step, or stops for its own steps. Unlike other services, these start no replica of
-    their previous version while an update waits for a job."""
-    return bool(service.spec.pre_start_of) or stops_for_steps(service, services)

@@ -176,6 +176,14 @@ def given_up(data: bytes, slots: Ints, now_ms: int) -> bytes:
     return _packed(np.concatenate((known[~np.isin(known[:, SLOT], slots)], rows)))
 
 
+def completed(slots: list[int], now_ms: int) -> bytes:
+    """The rows of a job whose replicas have completed in these slots."""
+    rows = np.zeros((len(slots), 5), dtype=np.int64)
+    rows[:, SLOT], rows[:, ATTEMPTS], rows[:, SINCE] = slots, 1, now_ms
+    rows[:, READY], rows[:, KIND] = NEVER_MS, COMPLETED
+    return _packed(rows)
+
+
 def started(data: bytes, slots: Ints) -> bytes:
     """The rows after tasks have started in these slots."""
     rows = rows_of(data)

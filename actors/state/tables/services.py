@@ -167,7 +167,14 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     last_listened: int = 0
     """For a database: the last template that was seen with an open port, or 0 if none was."""
     skips_jobs: bool = False
-    """Whether a user has started or restarted it despite a failed job. Its next start or update waits again."""
+    """Whether a user has started or restarted it despite a failed job. Only rules 19 use this."""
+    admitted: int | None = None
+    """The template that was last allowed to run (`state/admission/gate.py`). It differs from `next_template` while
+    a newer version waits. 0 if no version may run, and None before `Rules.VERSIONS_ARE_ADMITTED`."""
+    withdrawn_for: str = ""
+    """A service that was rolled back while the newer version waited for it (`state/services/withdrawals.py`)."""
+    left_out: tuple[str, ...] = ()
+    """The services that its last deployment has left as they were, as `up --no-deps` does."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Set an attribute, and mark the views of the service as outdated."""
@@ -233,7 +240,16 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     @property
     def is_settled(self) -> bool:
         """Exactly the desired replicas are placed on suitable nodes, and none are left on nodes that are down."""
+        if self.awaits_admission:
+            return False
         return self.is_placed and not (self.update is not None and self.update.is_active)
+
+    @property
+    def awaits_admission(self) -> bool:
+        """Whether the wanted version may not run yet."""
+        if self.admitted == self.version or self.admitted is None:
+            return False
+        return self.admitted != self.next_template
 
     @property
     def is_placed(self) -> bool:
@@ -378,6 +394,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     def forget_templates(self, used: Collection[int]) -> None:
         """Forget the templates that are not `used` by any task."""
         # The run of a cron service keeps its template until the next run, regardless of changes to the spec.
+        used = {*used, self.admitted} if self.admitted else used
         kept = {*used, self.template} if self.spec.is_cron else set(used) - {self.template}
         self.templates = tuple([known for known in self.templates if known[0] in kept])
         # A rollback uses the same image again.
@@ -743,17 +760,21 @@ def list_jobs(service: Service, services: ServiceTable) -> list[Service]:
     return [job for job in jobs if job is not None]
 
 
-def jobs_under_way(service: Service, services: ServiceTable) -> tuple[str, ...]:
-    """The jobs whose current run has to finish before new replicas of the service start during an update."""
-    if service.update is None or service.update.state != "updating" or service.skips_jobs:
-        return ()
-    jobs = [job.name for job in list_jobs(service, services) if not has_finished(job) or job.is_looking]
-    # A job that is leaving is no longer among the dependencies, but may still be changing the data.
-    for job in services.departing():
-        has_depended = any(spec.depends_on.get(job.name) == "completed" for _, spec in service.earlier)
-        if job.spec.is_job and job.placed and has_depended:
-            jobs.append(job.name)
-    return tuple(jobs)
+def list_with_dependencies(services: ServiceTable, first: Service) -> list[Service]:
+    """List a service, and all that it depends on, directly or not."""
+    reached, seen = [first], {first.name}
+    for service in reached:
+        for name in service.spec.depends_on:
+            other = None if name in seen else services.find(name)
+            seen.add(name)
+            if other is not None:
+                reached.append(other)
+    return reached
+
+
+def depends_on(services: ServiceTable, service: Service, other: Service) -> bool:
+    """Check whether a service needs another one, directly or not."""
+    return any(needed is other for needed in list_with_dependencies(services, service))
 
 
 def has_finished(job: Service) -> bool:
@@ -764,3 +785,8 @@ def has_finished(job: Service) -> bool:
 def is_completed(service: Service) -> bool:
     """Whether all of its replicas have completed successfully."""
     return service.completed >= service.replicas > 0
+
+
+def has_failed(service: Service) -> bool:
+    """Whether the service's update is paused because of failures. A rollback never returns to such a version."""
+    return service.is_paused and service.update is not None and service.update.failures > 0

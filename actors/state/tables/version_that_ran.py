@@ -16,24 +16,24 @@ from ..specs.volumes import SLOT
 from ..values.needs import needs_of
 from ..values.task_states import TaskState
 from . import exit_history, restarts
-from .pre_start import find_owner, stops_for_steps, takes_turns
-from .services import Service, jobs_under_way
+from .older_holds import BY_STEP, jobs_under_way, record_step, takes_turns
+from .pre_start import stops_for_steps
+from .services import Service
 from .tasks import Tasks
 from .versions import is_unproven, older_templates
 
 if TYPE_CHECKING:
     from .cluster_tables import ClusterTables
 
-BY_STEP = -1
-"""A special value of `Service.last_started`: a `pre_start` step has opened the data, and no replica has started
-since."""
 MAX_RETURNS = 3
 """How often each old replica returns beside a new one that is still starting. These restarts are not delayed."""
 
 
 def is_update_held(tables: ClusterTables, service: Service) -> bool:
     """Check whether no replica of the new version may start yet."""
-    return service.awaits_backup or bool(jobs_under_way(service, tables.services))
+    if service.admitted is None:
+        return service.awaits_backup or bool(jobs_under_way(service, tables.services))
+    return service.awaits_backup or service.awaits_admission
 
 
 def is_decided_here(tables: ClusterTables, service: Service) -> bool:
@@ -76,6 +76,8 @@ def count_returning(tables: ClusterTables, service: Service) -> int:
 def choose_version(tables: ClusterTables, service: Service) -> int | None:
     """Choose the template of additional replicas. None if they have to wait for the update."""
     version = find_version_that_ran(tables, service)
+    if service.awaits_admission:
+        return _choose_admitted(tables, service, version)
     if service.is_paused:
         if version is None:
             return service.template
@@ -83,9 +85,19 @@ def choose_version(tables: ClusterTables, service: Service) -> int | None:
         return version if is_placeable else service.template
     if version is not None and not has_ended_for_good(service, version):
         return version
-    if takes_turns(service, tables.services):
+    if service.admitted is None and takes_turns(service, tables.services):
         return service.template  # Its dependencies hold it back until the steps have run.
     return max(tables.replicas_of(service).not_of_version(service.template).version_numbers(), default=None)
+
+
+def _choose_admitted(tables: ClusterTables, service: Service, that_ran: int | None) -> int | None:
+    """Choose the admitted template, or the one before it if its update has not replaced what ran."""
+    if not service.admitted:
+        return None
+    version = service.admitted if that_ran is None or that_ran == service.template else that_ran
+    if has_ended_for_good(service, version) and not tables.replicas_of(service).of_version(version):
+        return None
+    return version
 
 
 def has_older_to_start(tables: ClusterTables, service: Service) -> bool:
@@ -184,16 +196,10 @@ def record_starts(tables: ClusterTables, reported: Tasks) -> None:
             continue
         started = reported.of_services([number]).at_least(TaskState.STARTING).before(TaskState.REJECTED)
         if service.spec.pre_start_of:
-            if started:
-                _record_step(tables, service)
+            if started and service.admitted is None:
+                record_step(tables.services, service)
         elif started.of_version(service.template):
             service.last_started = service.template
-
-
-def _record_step(tables: ClusterTables, step: Service) -> None:
-    owner = find_owner(step, tables.services)
-    if owner is not None and owner.update is not None and stops_for_steps(owner, tables.services):
-        owner.last_started = BY_STEP
 
 
 def adopt_starts(tables: ClusterTables) -> None:

@@ -42,6 +42,14 @@ def is_like_current(service: Service, template: int, spec: ServiceSpec) -> bool:
     return is_same_template(spec, service.spec) and pinned_image(service, template) == pinned_image(service)
 
 
+def only_restarts(service: Service, admitted: int) -> bool:
+    """Check whether the wanted version has the same settings and image as the admitted one."""
+    spec = older_templates(service).get(admitted)
+    if spec is None or not is_same_template(spec, service.spec):
+        return False
+    return pinned_image(service, admitted) == service.next_image
+
+
 def previous_template(service: Service) -> int:
     """Return the template to which a failed update returns, or else the current one."""
     return service.template if service.previous is None else service.previous[0]

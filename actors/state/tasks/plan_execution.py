@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ..rules import Rules
-from ..services import updates
+from ..services import admitted, updates
 from ..standbys import standbys
 from ..tables import exit_history, gpus, restarts, volume_places
 from ..tables.node_filters import within_limit
@@ -32,6 +32,8 @@ def carry_out(tables: ClusterTables, change: Change, plan: tuple[ParsedPlan, ...
     """Apply a plan: all stops before all starts, because one service may use what another one releases."""
     for part in plan:
         service = tables.services.find(part.service)
+        if service is not None and part.admits:
+            admitted.admit(tables, service, part.admits)
         if service is not None and part.stops.size:
             _stop(tables, change, service, part.stops)
         if service is not None and part.retires.size:
@@ -225,6 +227,8 @@ def _add_tasks(
     )
     tables.count(new, +1)
     service.has_begun = True
+    if service.spec.pre_start_of:
+        admitted.withdraw_from_owner(tables, service)
     if service.restarts:
         service.set_restarts(restarts.started(service.restarts, slots))
         tables.services.settle(service)

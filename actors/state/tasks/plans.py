@@ -26,6 +26,7 @@ class ParsedPlan(msgspec.Struct, frozen=True):
     retires: Ints
     devices: Ints
     preempted_by: str = ""
+    admits: int = 0
 
 
 def parse(plan: Plan) -> tuple[ParsedPlan, ...] | None:
@@ -41,7 +42,7 @@ def parse(plan: Plan) -> tuple[ParsedPlan, ...] | None:
         devices = np.frombuffer(part.devices, dtype=REPORT).astype(np.int64)
         if not (_is_sound(starts) and _is_sound(stops)) or overlap(retires[:, 0], retires[:, 1]):
             return None
-        parts.append(ParsedPlan(part.service, starts, stops, retires, devices, part.preempted_by))
+        parts.append(ParsedPlan(part.service, starts, stops, retires, devices, part.preempted_by, part.admits))
     return tuple(parts)
 
 

@@ -11,7 +11,7 @@ import numpy as np
 
 from ..older_rollbacks import deployments
 from ..rules import Rules
-from ..services import host_faults, jobs, like_compose, outcomes, served, updates
+from ..services import host_faults, jobs, like_compose, older_order, outcomes, served, updates, withdrawals
 from ..services.starts import evidence
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, version_that_ran, volume_places
@@ -100,10 +100,12 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
             outcomes.record_crashes(tables, service, int(crashed.sum()), int((were_running * age_ms)[crashed].max()))
         if service.spec.is_cron and tables.rules >= Rules.SUCCESS_NEEDS_EVIDENCE:
             outcomes.record_outcome(tables, service)  # Its history only keeps the last runs.
-        load = service.spec.simulate
+        load, template = service.spec.simulate, service.template
         updates.count_failures(service, change, failures, tables.clock_ms, keeps_count=bool(tables.rules))
-        if failures:
-            jobs.withdraw_waiting_updates(tables, change, service)
+        if service.admitted is not None:
+            withdrawals.withdraw_if_rolled_back(tables, change, service, template)
+        elif failures:
+            older_order.withdraw_waiting_updates(tables, change, service)
         tables.tell_load(change, service, load)
         tables.suspect((number,))
 

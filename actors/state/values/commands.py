@@ -114,6 +114,7 @@ NEWER: dict[str, Rules] = {
     **needing(Rules.RELEASES_WAIT_FOR_BACKUPS, "DecideReleaseBackups", "ReleaseBackup", "Snapshot.release"),
     **needing(Rules.RELEASES_WAIT_FOR_BACKUPS, "PutStack.backup_within_s", "PutService.backup_within_s"),
     **needing(Rules.RELEASES_WAIT_FOR_BACKUPS, "StartBackupJob.release", "StartBackupJob.skips_before"),
+    **needing(Rules.VERSIONS_ARE_ADMITTED, "ServicePlan.admits", "Leaver.stays_for", "Departure.stays_for"),
 }
 """Maps `Class` or `Class.field` to the version of the rules that it needs. It lists the commands that are newer than
 rules 1, and the newer fields of commands and specs. A field with its default value needs no newer rules. A command
@@ -157,7 +158,7 @@ class ServicePlan(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     retires: runs of (first task ID, count), int64: tasks that end although their slots are still needed, and that can
     be replaced by starts in the same plan. All stops and retires are applied before all starts. devices: the GPUs of
     each task for each run of starts, as a bit mask in int64; omitted if the service uses none. preempted_by: the
-    service for which `retires` make room.
+    service for which `retires` make room. admits: a template that may run from now on (`state/admission/gate.py`).
     """
 
     service: str
@@ -166,6 +167,7 @@ class ServicePlan(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     retires: bytes = b""
     devices: bytes = b""
     preempted_by: str = ""
+    admits: int = 0
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -32,6 +32,8 @@ class Leaver(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     name: str
     obstacles: tuple[Obstacle, ...] = ()
+    stays_for: tuple[str, ...] = ()
+    """See `Departure`."""
 
 
 class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -55,6 +57,8 @@ class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The service is not removed before this time, because its successor may be failing its visitors."""
     handed_over_ms: int = 0
     """When its successors last got its clients."""
+    stays_for: tuple[str, ...] = ()
+    """For a worker: the added services that wait for a job. It is removed just before the first of them starts."""
 
     @property
     def keeps_addresses(self) -> bool:

@@ -111,8 +111,8 @@ class BackupWait(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """The state of a stack after a user's change. The release's outcome follows from the versions of the services in
-    `changes`."""
+    """The state of a stack after a user's change. `Timeline.judge_release` derives its outcome from `failures`, and
+    from the versions of the services in `changes` and `retried`."""
 
     number: int
     origin: Origin
@@ -126,7 +126,8 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     restores_failure: bool = False
     """Whether the user has chosen a rollback target that had not worked."""
     lost_failure: bool = False
-    """Whether it has failed because of a service that has since expired, or has been given another dependency."""
+    """Whether it has failed because of a service that has since expired, or, under rules 19, got another
+    dependency."""
     rescaled: dict[str, tuple[int, int]] = {}
     """The number of replicas before and after the release, for each service whose number the file has changed."""
     withdrawn_volumes: dict[str, tuple[str, ...]] = {}
@@ -138,6 +139,10 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     return."""
     backups: tuple[ReleaseBackup, ...] = ()
     rollback_kind: RollbackKind = "plain"
+    retried: tuple[str, ...] = ()
+    """The services that it has deployed unchanged, and whose versions had not worked yet."""
+    failures: tuple[str, ...] = ()
+    """The services that were failing in it when a newer release arrived. No retry clears them any more."""
 
 
 class SavedReleases(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -12,7 +12,7 @@ from ..rules import Rules
 from ..services.dependencies import wait_for_dependencies
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service, ServiceTable
+from ..tables.services import Service, ServiceTable, list_with_dependencies
 from ..values.changes import Change
 
 MARGIN_MS = 5_000
@@ -75,15 +75,6 @@ def _find_data(services: ServiceTable, job: Service) -> set[str]:
     if not any(service.volumes for service in reached):
         reached = list(services.of_stack(job.stack))
     return {name for service in reached for name in service.volumes}
-
-
-def list_with_dependencies(services: ServiceTable, first: Service) -> list[Service]:
-    """List a service, and all that it depends on, directly or not."""
-    reached = [first]
-    for service in reached:
-        others = filter(None, map(services.find, service.spec.depends_on))
-        reached += [other for other in others if all(other is not known for known in reached)]
-    return reached
 
 
 def _waits_for_any(service: Service, jobs: Collection[str]) -> bool:

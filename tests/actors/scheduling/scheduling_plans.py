@@ -9,6 +9,7 @@ from raftyard.actors.scheduling.preemption import plan_preemption
 from raftyard.actors.scheduling.preview.effects import plan_slices
 from raftyard.actors.scheduling.preview.forecast import next_moment
 from raftyard.actors.state.forks import fork
+from raftyard.actors.state.tables.services import list_with_dependencies
 from raftyard.actors.state.tables.unreported_events import runs_of
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.task_states import TaskState
@@ -54,8 +55,10 @@ class Ranked(Storm):
 def awaited_jobs_succeed(storm):
     """Whether any replica has ended."""
     state, outcomes = storm.state, []
-    waiting = [one for one in state.services() if state.unmet(one.name) or state.unmet_for_update(one.name)]
-    jobs = {job for one in waiting for job, condition in one.spec.depends_on.items() if condition == "completed"}
+    waiting = [one for one in state.services() if state.waits_to_start(one.name) or state.is_held(one.name)]
+    table = state.service_table()
+    needed = [other for one in waiting for other in list_with_dependencies(table, table.known(one.name))]
+    jobs = {job for one in needed for job, condition in one.spec.depends_on.items() if condition == "completed"}
     for job in state.services():
         if job.name in jobs and (job.spec.is_job or job.spec.restart.condition != "any"):
             for node in state.nodes():

@@ -502,6 +502,8 @@ def test_a_circle_that_came_about_through_a_rollback_is_told_with_the_reason():
     loop.put("c", replicas=1)
     loop.put("b", replicas=1, depends_on={"c": "started"})
     assert loop.do(c.RollBackService(name="c", to_version=1)).ok
+    assert "the next deployment, because c was rolled back" in explain(loop.state, "a").pending.reason
+    loop.put("a", replicas=1, depends_on={"b": "started"})
     loop.put("outside", replicas=1, depends_on={"a": "started"})
     assert loop.after(1) == []
     reason = explain(loop.state, "a").pending.reason

@@ -8,8 +8,8 @@ from scheduling_storm import Storm, assert_converged, in_peace
 
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.scheduling.reconcile import plan_repair
+from raftyard.actors.state.admission import needs
 from raftyard.actors.state.machine import ClusterState
-from raftyard.actors.state.services import dependencies
 from raftyard.actors.state.values import commands as c
 
 
@@ -47,8 +47,8 @@ def test_services_that_a_stack_no_longer_contains_are_removed_and_the_others_sta
 
 def test_dependencies_that_many_services_share_are_examined_once_per_plan(loop, monkeypatch):
     examined = []
-    is_met = dependencies._is_met
-    monkeypatch.setattr(dependencies, "_is_met", lambda *of: examined.append(of) or is_met(*of))
+    is_met = needs.is_met
+    monkeypatch.setattr(needs, "is_met", lambda *of: examined.append(of) or is_met(*of))
     for node in ("n0", "n1", "n2"):
         loop.all_run(node)
     for number in range(20):
@@ -56,7 +56,7 @@ def test_dependencies_that_many_services_share_are_examined_once_per_plan(loop, 
         loop.put(f"s{number}", replicas=1, depends_on=conditions)
     examined.clear()
     assert plan_repair(loop.state) is None
-    assert len(examined) == 3
+    assert len(examined) == 2
 
 
 def test_a_reason_names_ten_of_hundreds_of_dependencies():

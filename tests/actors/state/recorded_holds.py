@@ -1,6 +1,6 @@
 """Records a log whose stacks end with held, paused and stopped releases. It was run with 0.7.0:
 
-PYTHONPATH=tests/support/cores python tests/actors/state/recorded_holds.py >tests/actors/state/recorded_log_19_held.base64
+cd tests/actors/state && PYTHONPATH=../../support/cores python recorded_holds.py >recorded_log_19_held.base64
 """
 
 from ordered_stack import OrderedStack, cron, job, server

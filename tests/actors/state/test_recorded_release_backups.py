@@ -9,7 +9,7 @@ from raftyard.actors.state.values.volume_backups import Snapshot
 def test_one_release_keeps_its_backup_and_the_next_still_waits_for_its_own():
     state = restore("recorded_release_backups.base64")
     assert state.list_kept_snapshots("shop_data") == ("00000001",)
-    assert state.unmet_for_update("shop_web") == ("the backup before the release",)
+    assert state.waits_for("shop_web") == ("the backup before the release",)
 
     job, wait = state.volumes.backups()["shop_data"].job, state.backup_waits["shop", ""]
     made = Snapshot(id="00000002", time_ms=1, release=3)
@@ -17,5 +17,5 @@ def test_one_release_keeps_its_backup_and_the_next_still_waits_for_its_own():
     apply(state, c.DecideReleaseBackups(stack="shop", service="", index=wait.index, until_ms=1, is_over=True))
 
     assert state.list_kept_snapshots("shop_data") == ("00000001", "00000002")
-    assert state.unmet_for_update("shop_web") == ()
+    assert state.waits_for("shop_web") == ()
     state.check()

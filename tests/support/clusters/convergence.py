@@ -48,7 +48,7 @@ def _why_service(state: ClusterState, service: ServiceRecord) -> str | None:
     policy = state.active_update(service.name)
     has_extra = policy is not None and service.spec.starts_first(policy) and not service.pending
     takes_one = node_for_one_more(state, service, displaces=not has_extra)
-    if service.pending > len(waits) and not state.unmet(service.name) and takes_one:
+    if service.pending > len(waits) and not state.waits_to_start(service.name) and takes_one:
         return f"{service.name} waits, and {takes_one} would take a replica: {state.why_waiting(service.name)}"
     if bool(service.pending) != bool(state.why_waiting(service.name)):
         return f"{service.name}: {service.pending} wait because of {state.why_waiting(service.name)!r}"

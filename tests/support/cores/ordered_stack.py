@@ -33,7 +33,7 @@ class OrderedStack(ReleasedStack):
 
     def __init__(self, rules=c.RULES):
         self.stack, self.started, self.is_slow = "shop", [], True
-        self._seen = set()
+        self.failing, self._seen = "bad", set()
         super().__init__(rules)
 
     def up(self, *, only=(), **services):
@@ -48,7 +48,9 @@ class OrderedStack(ReleasedStack):
             keeps=stack.inactive,
             keeps_replicas=stack.without_replicas,
             like_compose=True,
-            leavers=tuple(candidate.leaver for candidate in candidates if candidate.is_running_job),
+            leavers=tuple(
+                filter(None, [each.leaver if each.is_running_job else each.as_worker for each in candidates])
+            ),
         )
         self.run(command)
 
@@ -99,6 +101,6 @@ class OrderedStack(ReleasedStack):
             self.started.append(f"{task.service.removeprefix(f'{self.stack}_')}:{tag}")
         if "slow" in tag and self.is_slow:
             return TaskState.RUNNING if is_job else TaskState.STARTING
-        if "bad" in tag:
+        if self.failing in tag:
             return TaskState.FAILED
         return TaskState.COMPLETE if is_job and task.state == TaskState.RUNNING else TaskState.RUNNING

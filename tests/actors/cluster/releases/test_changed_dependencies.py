@@ -163,7 +163,7 @@ def test_the_advised_restart_of_the_job_lets_the_database_change_first():
         first_task = shop.next_task()
         shop.deploy(services)
         shop.wait(1)
-        assert "raftyard service restart shop_migrate" in shop.sim.inside.state().unmet_for_update("shop_db")[0]
+        assert "raftyard service restart shop_migrate" in shop.sim.inside.state().waits_for("shop_db")[0]
         shop.sim.ask(RestartService(service="shop_migrate"), "restart")
         shop.wait(12)
         assert shop.started_since(first_task) == [("db", 3), ("migrate", 1)]

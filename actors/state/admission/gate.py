@@ -1,0 +1,116 @@
+"""Decides when a new version of a service may run. `waits_for` is the only definition of that.
+
+`Service.spec` is what the user wants, and `Service.admitted` is what may run. Crashes, reboots, `start`, `scale` and
+schedules use the admitted version. The leader admits a newer one as soon as `waits_for` is empty:
+
+1. It waits until everything that it needs, directly or not, has met its condition with its own wanted version. A
+   failure does not end that wait (`needs.py`).
+2. It stops no running job, and no healthy server that such a job needs (`runs.py`).
+3. A step that writes to the data of its service withdraws that service's admission (`services/admitted.py`).
+4. The rollback of one service withdraws the versions that were waiting for it (`services/withdrawals.py`).
+
+The log only gets the result, so this folder can change without new log rules.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import chain
+
+from msgspec.structs import replace
+
+from ..services.running_jobs import runs_once
+from ..tables.cluster_tables import ClusterTables
+from ..tables.older_holds import jobs_under_way
+from ..tables.pre_start import find_owner, steps_of, stops_for_steps
+from ..tables.services import Service
+from .needs import list_needs
+from .runs import list_awaited_runs
+from .waits import BACKUPS, IMAGE_CHECK, Met, Wait, await_condition, find_admitted, is_admitted, take_first_stage
+
+
+def waits_for(tables: ClusterTables, service: Service, met: Met | None = None) -> Iterator[Wait]:
+    """Yield what the wanted version of a service waits for. A job asks again before each attempt."""
+    if service.awaits_backup:
+        return iter([Wait(BACKUPS)])
+    if service.admitted is None and (jobs := jobs_under_way(service, tables.services)):
+        return (await_condition(tables, job, "completed") for job in jobs)  # Older hosts would start the old version.
+    is_due = runs_once(service) and not (service.placed or service.done)
+    if is_admitted(tables, service) and not is_due:
+        return iter(())
+    needs = chain(list_awaited_runs(tables, service), list_needs(tables, service, {} if met is None else met))
+    return take_first_stage(_list_own_holds(service), needs, _list_rivals(tables, service))
+
+
+def as_admitted(tables: ClusterTables, service: Service, met: Met | None = None) -> Service:
+    """Return the service as the next plan leaves it. This is a modified copy if that plan admits a version."""
+    if not service.awaits_admission or any(waits_for(tables, service, met)):
+        return service
+    return replace(service, admitted=service.next_template)
+
+
+def _list_own_holds(service: Service) -> Iterator[Wait]:
+    if service.departure is not None:
+        yield Wait("its removal")
+    elif service.withdrawn_for:
+        yield Wait(f"the next deployment, because {service.withdrawn_for} was rolled back", service.name)
+    elif service.awaits_admission and service.update is not None and service.update.state.endswith("paused"):
+        yield Wait("its update to be resumed", service.name)
+
+
+def _list_rivals(tables: ClusterTables, service: Service) -> Iterator[Wait]:
+    owner = find_owner(service, tables.services)
+    if owner is not None:
+        yield from take_first_stage(_list_owner_changes(tables, owner), _list_owner_replicas(tables, owner))
+    services = tables.services
+    for leaver in (*services.departing(), *[services.all[number] for number in services.leaving()]):
+        if leaver.departure is None or service.name not in leaver.departure.stays_for:
+            continue
+        if not leaver.is_removed or tables.tasks.of_service(leaver.number).on(tables.nodes.ready):
+            yield Wait(f"{leaver.name} to be stopped")
+
+
+def _list_owner_changes(tables: ClusterTables, owner: Service) -> Iterator[Wait]:
+    """Yield what would make the steps of a service run twice, or too early."""
+    members = (owner, *steps_of(owner, tables.services))
+    if any(member.awaits_backup for member in members):
+        yield Wait(BACKUPS)
+    elif any(member.is_looking for member in members):
+        yield Wait(IMAGE_CHECK)
+    elif stops_for_steps(owner, tables.services):
+        yield from list_awaited_runs(tables, owner)
+
+
+def _list_owner_replicas(tables: ClusterTables, owner: Service) -> Iterator[Wait]:
+    if not stops_for_steps(owner, tables.services):
+        return
+    if not _gives_way(tables, owner) or tables.tasks.of_service(owner.number).on(tables.nodes.ready):
+        yield Wait(f"{owner.name} to be stopped")
+
+
+def _gives_way(tables: ClusterTables, owner: Service) -> bool:
+    """Check that a service waits for its steps. Otherwise, it could start a replica at any time."""
+    if not (owner.has_begun and owner.replicas and find_admitted(tables, owner)):
+        return True
+    return not (is_admitted(tables, owner) or owner.is_paused)
+
+
+def is_in_way_of_step(tables: ClusterTables, service: Service) -> bool:
+    """Check whether a `pre_start` step only waits for the replicas of its service to end."""
+    if not stops_for_steps(service, tables.services) or not _gives_way(tables, service):
+        return False
+    if any(_list_owner_changes(tables, service)):
+        return False
+    due = [step for step in steps_of(service, tables.services) if step.done < step.replicas]
+    stages = [
+        chain(_list_own_holds(step), list_awaited_runs(tables, step), list_needs(tables, step, {})) for step in due
+    ]
+    return any(not any(stage) for stage in stages)
+
+
+def is_only_held_by_leavers(tables: ClusterTables, service: Service) -> bool:
+    """Check whether an added service starts as soon as the workers that it replaces have stopped."""
+    earlier_stages = chain(
+        _list_own_holds(service), list_awaited_runs(tables, service), list_needs(tables, service, {})
+    )
+    return is_admitted(tables, service) or not (service.awaits_backup or any(earlier_stages))

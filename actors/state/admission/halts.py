@@ -1,0 +1,49 @@
+"""Recognizes a service that will not meet a condition until a user acts."""
+
+from __future__ import annotations
+
+from typing import Literal, NamedTuple
+
+from ..services.dependencies import never_completes
+from ..services.running_jobs import select_runs
+from ..tables import restarts
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service, has_failed
+
+HaltKind = Literal["failed", "paused", "rolled-back", "stopped", "scaled-to-zero", "missing", "endless"]
+
+
+class Halt(NamedTuple):
+    """A service that keeps others waiting, and why. endless: it has to complete, but always restarts."""
+
+    service: str
+    kind: HaltKind
+    is_job: bool = False
+
+
+def find_halt(tables: ClusterTables, name: str, condition: str) -> Halt | None:
+    """Say why a service that has not met this condition makes no progress. None while it does, or waits for others."""
+    service = tables.services.find(name)
+    if service is None:
+        return Halt(name, "missing")
+    if service.withdrawn_for:
+        return Halt(service.withdrawn_for, "rolled-back")
+    kind = _classify(tables, service, condition)
+    return None if kind is None else Halt(name, kind, is_job=service.spec.is_job)
+
+
+def _classify(tables: ClusterTables, service: Service, condition: str) -> HaltKind | None:
+    if service.is_looking or select_runs(tables, service):
+        return None  # A newer image, or this run, may be the fix.
+    if service.is_stopped:
+        return "stopped"
+    if not service.spec.replicas:
+        return "scaled-to-zero"
+    if condition == "completed" and never_completes(service):
+        return "endless"
+    if has_failed(service) or service.done > service.completed:
+        return "failed"
+    if service.update is not None and service.update.state.endswith("paused"):
+        return "failed" if service.update.failures else "paused"
+    is_crashing = restarts.has_failures(service.restarts) and not tables.running.get(service.number)
+    return "failed" if is_crashing and not service.awaits_admission else None

@@ -1,0 +1,74 @@
+"""What additional replicas wait for. Only `gate.py` holds up a new version, but the admitted one has an order, too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import chain
+
+from ..services.dependencies import is_met
+from ..services.running_jobs import runs_once
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service, list_jobs
+from .gate import is_in_way_of_step, waits_for
+from .halts import Halt
+from .needs import is_forgiven, search_halt
+from .waits import Met, Wait, await_condition, is_admitted, take_first_stage
+
+
+def waits_to_start(tables: ClusterTables, service: Service, met: Met | None = None) -> Iterator[Wait]:
+    """Yield what additional replicas wait for, whether they would have the admitted or the wanted version."""
+    if service.spec.is_job and service.departure is not None:
+        return iter([Wait("its removal")])  # It only finishes the runs that have begun.
+    has_older = tables.version_to_start(service) not in (None, service.next_template)
+    if not has_older:
+        return take_first_stage(waits_for(tables, service, met), _list_start_order(tables, service))
+    if is_in_way_of_step(tables, service):
+        return waits_for(tables, service, met)
+    return _list_start_order(tables, service)
+
+
+def find_cause(tables: ClusterTables, service: Service) -> Halt | None:
+    """Find the service that keeps this one waiting until a user acts. None if its waits can end by themselves."""
+    starting = waits_to_start(tables, service) if service.pending else ()
+    return search_halt(tables, chain(waits_for(tables, service), starting), forgives=True)
+
+
+def _list_start_order(tables: ClusterTables, service: Service) -> Iterator[Wait]:
+    """Yield what a version that may run still waits for: its dependencies if it has been stopped, and jobs that run
+    again because their data has gone back in time."""
+    if not service.spec.depends_on:
+        return
+    repeated = [job.name for job in list_jobs(service, tables.services) if job.rerun == "begun" and job.replicas]
+    conditions = dict.fromkeys(repeated, "completed")
+    if not service.has_begun and not runs_once(service):
+        conditions = _select_start_conditions(tables, service) | conditions
+    for name, condition in conditions.items():
+        if is_met(tables.services.find(name), condition, tables):
+            continue
+        wait = await_condition(tables, name, condition)
+        if is_forgiven(tables, service, wait, is_repair=False):
+            continue
+        if name in repeated or not _starts_despite(tables, service, wait):
+            yield wait
+
+
+def _select_start_conditions(tables: ClusterTables, service: Service) -> dict[str, str]:
+    """Select the conditions of a start. The admitted version does not need the servers that a newer one has added."""
+    conditions: dict[str, str] = dict(service.spec.depends_on)
+    if service.previous is None or not any(waits_for(tables, service)):
+        return conditions
+    known = service.previous[1].depends_on
+    return {name: condition for name, condition in conditions.items() if name in known or condition == "completed"}
+
+
+def _starts_despite(tables: ClusterTables, service: Service, wait: Wait) -> bool:
+    """Check whether a service starts although the job that it waits for has failed. If it was stopped before the
+    release, that may have been for this migration, so it stays down until the user starts it."""
+    if wait.condition != "completed":
+        return False
+    if service.update is not None and not service.update.previous_ran and not is_admitted(tables, service):
+        return False
+    if service.is_paused:
+        return True
+    halt = search_halt(tables, [wait], forgives=False)
+    return halt is not None and halt.kind in ("failed", "paused", "rolled-back")
