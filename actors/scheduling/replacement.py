@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ..state.specs.replacements import CAUTIOUS, Order, Replacement
 from ..state.specs.service import ServiceSpec, has_docker_networks
 from ..state.specs.service_data import DataPlace, ServiceData, describe_data
-from ..state.specs.volumes import Owner
+from ..state.specs.volumes import Owner, is_written_alone
 from ..state.tables.services import Service
 
 _LACKS_LINE = "its file lacks `x-raftyard: {like_compose: true}`, which `raftyard up` implies"
@@ -24,7 +24,7 @@ def decide_replacement(service: Service) -> Replacement:
     """Decide from a service's spec and data. Only stacks that are like Compose's get the defaults of `up`."""
     spec = service.spec
     data = describe_data(spec, service.owner)
-    obstacle = _why_never_starts_first(spec, data)
+    obstacle = _why_never_starts_first(spec, data) or _why_stops_for_steps(service)
     conflict = obstacle or _why_not_beside_predecessor(spec)
     why_no_canary = conflict or _why_no_overlap_by_default(service)
     why_irreversible = _why_irreversible(spec, data) if why_no_canary else ""
@@ -75,6 +75,14 @@ def _why_never_starts_first(spec: ServiceSpec, data: ServiceData) -> str:
         return "each of its members has its own data"
     if data.database is not None:
         return "two database servers cannot use the same files"
+    return ""
+
+
+def _why_stops_for_steps(service: Service) -> str:
+    """Give a reason to stop first if `pre_start` steps, which inherit the service's volumes, may migrate them."""
+    has_steps = any(name.startswith(f"{service.name}-pre_start-") for name in service.spec.depends_on)
+    if has_steps and any(map(is_written_alone, service.spec.volumes)):
+        return "its pre_start steps write to its data"
     return ""
 
 

@@ -146,6 +146,15 @@ def test_a_failed_step_that_writes_to_the_data_keeps_its_service_down():
     assert stack.started == ["web-pre_start-0:3", "web:3", "worker:3"]
 
 
+def test_several_replicas_do_not_return_to_data_that_a_step_has_migrated():
+    def site(tag):
+        return {"web": with_step(tag, 1)["web"] | {"ports": ["80:80"], "deploy": {"replicas": 2}}}
+
+    stack = deployed(site(1))
+    stack.up(**site("bad"))
+    assert "web:1" not in stack.started and "web:bad" in stack.started
+
+
 def test_a_failed_step_without_data_leaves_the_previous_release_running():
     stack = deployed(with_step(1, 1, volumes=()))
     stack.up(**with_step(2, "bad", volumes=()))
