@@ -35,14 +35,14 @@ def find_halt(tables: ClusterTables, name: str, condition: str) -> Halt | None:
 def _classify(tables: ClusterTables, service: Service, condition: str) -> HaltKind | None:
     if service.is_looking or select_runs(tables, service):
         return None  # A newer image, or this run, may be the fix.
+    if has_failed(service) or service.done > service.completed:
+        return "failed"
     if service.is_stopped:
         return "stopped"
     if not service.spec.replicas:
         return "scaled-to-zero"
     if condition == "completed" and never_completes(service):
         return "endless"
-    if has_failed(service) or service.done > service.completed:
-        return "failed"
     if service.update is not None and service.update.state.endswith("paused"):
         return "failed" if service.update.failures else "paused"
     is_crashing = restarts.has_failures(service.restarts) and not tables.running.get(service.number)

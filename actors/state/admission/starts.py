@@ -64,11 +64,11 @@ def _select_start_conditions(tables: ClusterTables, service: Service) -> dict[st
 def _starts_despite(tables: ClusterTables, service: Service, wait: Wait) -> bool:
     """Check whether a service starts although the job that it waits for has failed. If it was stopped before the
     release, that may have been for this migration, so it stays down until the user starts it."""
-    if wait.condition != "completed":
-        return False
-    if service.update is not None and not service.update.previous_ran and not is_admitted(tables, service):
+    update = service.update
+    was_running = update is not None and update.previous_ran and not is_admitted(tables, service)
+    if wait.condition != "completed" or not (service.skips_jobs or was_running):
         return False
     if service.is_paused:
         return True
     halt = search_halt(tables, [wait], forgives=False)
-    return halt is not None and halt.kind in ("failed", "paused", "rolled-back")
+    return halt is not None and halt.kind != "stopped"  # A job that is started with it runs first.

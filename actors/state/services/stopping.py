@@ -12,7 +12,7 @@ from ..values.records import Refused
 from . import updates
 from .like_compose import forget_stops
 from .older_order import may_skip_jobs
-from .served import has_way_back, remember_if_served
+from .served import remember_if_served
 
 
 def stop_replicas(tables: ClusterTables, change: Change, service: Service) -> bool:
@@ -43,16 +43,13 @@ def start_replicas(tables: ClusterTables, change: Change, service: Service) -> b
 
 
 def start_on_request(tables: ClusterTables, change: Change, service: Service) -> bool:
-    """Like `start_replicas`, but the user also wants the version that has served, even if it was stopped for a release
-    that has failed."""
+    """Like `start_replicas`, but a version that may run does not wait for a job that has failed since."""
     is_started = start_replicas(tables, change, service)
-    update = service.update
-    if service.admitted is not None:
-        if update is None or update.previous_ran or not (service.awaits_admission and has_way_back(service)):
-            return is_started
-        service.update = msgspec.structs.replace(update, previous_ran=True)
-        return True
-    if service.has_begun or not may_skip_jobs(tables, service):
+    if service.admitted is None:
+        may_skip = may_skip_jobs(tables, service)
+    else:
+        may_skip = service.admitted > 0 and not service.skips_jobs and bool(service.spec.depends_on)
+    if service.has_begun or not may_skip:
         return is_started
     service.skips_jobs = True
     tables.suspect((service.number,))

@@ -167,7 +167,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     last_listened: int = 0
     """For a database: the last template that was seen with an open port, or 0 if none was."""
     skips_jobs: bool = False
-    """Whether a user has started or restarted it despite a failed job. Only rules 19 use this."""
+    """Whether a user has started it, so that the admitted version does not wait for a failed job. A deployment ends
+    that."""
     admitted: int | None = None
     """The template that was last allowed to run (`state/admission/gate.py`). It differs from `next_template` while
     a newer version waits. 0 if no version may run, and None before `Rules.VERSIONS_ARE_ADMITTED`."""

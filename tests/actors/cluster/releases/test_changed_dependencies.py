@@ -79,14 +79,14 @@ def test_a_restart_does_not_wait_for_a_database_whose_update_is_stuck():
         assert shop.started.count(("worker", 1)) == 2
 
 
-def test_a_client_does_not_wait_for_an_update_whose_job_has_failed():
+def test_a_client_keeps_waiting_for_an_update_whose_job_has_failed():
     with released_shop() as shop:
         for release, flaw in [(1, ""), (2, "migration")]:
             services = shop.services(release, flaw)
             services["worker"]["depends_on"] = {"web": {"condition": "service_healthy"}}
             shop.follow(shop.deploy(services))
         shop.wait(5)
-        assert (shop.running("web"), shop.running("worker")) == ({1}, {2})
+        assert (shop.running("web"), shop.running("worker")) == ({1}, {1})
 
 
 def begin_long_migration(shop, release):
@@ -169,10 +169,13 @@ def test_the_advised_restart_of_the_job_lets_the_database_change_first():
         assert shop.started_since(first_task) == [("db", 3), ("migrate", 1)]
 
 
-def test_a_restart_of_the_database_does_not_wait_for_an_unchanged_job():
+def test_a_restart_of_the_database_waits_for_an_unchanged_job():
     with released_shop() as shop:
         begin_long_migration(shop, 1)
         shop.sim.ask(RestartService(service="shop_db"), "restart")
+        shop.wait(3)
+        assert shop.started.count(("db", 1)) == 1
+        shop.end("migrate", exit_code=0)
         shop.wait(3)
         assert shop.started.count(("db", 1)) == 2
 
@@ -252,7 +255,7 @@ def test_a_rollback_skips_a_release_that_only_worked_after_its_database_was_fixe
         assert shop.running("db") == {1}
 
 
-def test_a_release_has_worked_if_its_job_succeeds_on_the_same_database():
+def test_a_failure_is_final_even_if_the_next_release_retries_the_job_with_success():
     with released_shop() as shop:
         shop.follow(shop.deploy(with_database(shop, 1, "migrate")))
         services = with_database(shop, 2, "migrate")
@@ -263,7 +266,7 @@ def test_a_release_has_worked_if_its_job_succeeds_on_the_same_database():
         services["worker"]["image"] = "shop:3"
         assert shop.follow(shop.deploy(services))["state"] == "succeeded"
         assert shop.roll_back()["state"] == "succeeded"
-        assert shop.running("worker") == {2}
+        assert shop.running("worker") == {1}
 
 
 def test_a_rollback_waits_for_a_job_whose_start_has_not_been_reported_yet():

@@ -169,14 +169,15 @@ def test_a_service_that_was_stopped_for_its_migration_stays_down_and_the_status_
 
 
 @pytest.mark.parametrize("is_job_stopped", [False, True])
-def test_a_scheduled_run_waits_for_the_migration_of_its_version(is_job_stopped):
+def test_a_schedule_keeps_its_version_until_the_migration_has_succeeded(is_job_stopped):
     def release(number, flaw=""):
         services = shop.services(number, flaw)
         schedule = {"mode": "cron", "schedule": "0 3 1 6 *", "simulate": {"run_s": 1}}
         report = {"image": f"shop:{number}", "depends_on": services["web"]["depends_on"], "x-raftyard": schedule}
         verdict = shop.follow(shop.deploy(services | {"report": report}))
         if flaw:
-            assert f"has release 2, and its runs wait for {JOB}" in [each["outcome"] for each in verdict["services"]]
+            outcomes = [each["outcome"] for each in verdict["services"]]
+            assert "keeps its schedule, but release 2 waits for another service" in outcomes
         if flaw and is_job_stopped:
             send(shop, r.StopService(service=JOB))
         shop.wait(4)
@@ -187,7 +188,9 @@ def test_a_scheduled_run_waits_for_the_migration_of_its_version(is_job_stopped):
             shop.sim.ask(r.RunService(service="shop_report"), "run")
             shop.wait(4)
         release(3)
-        assert [number for service, number in shop.started if service == "report"] == [1, 3]
+        shop.sim.ask(r.RunService(service="shop_report"), "run")
+        shop.wait(4)
+        assert [number for service, number in shop.started if service == "report"] == [1, 1, 3]
 
 
 def test_an_unchanged_cron_service_keeps_its_schedule_and_the_verdict_says_so():

@@ -71,7 +71,7 @@ def test_a_job_that_leaves_the_file_finishes_first_and_is_not_tried_again(shop: 
     shop.wait(5)
     change = shop.deploy(without_job(shop, 4))
     shop.wait(15)
-    assert (shop.running("migrate"), shop.running("web"), shop.running("worker")) == ({2}, {1}, {4})
+    assert (shop.running("migrate"), shop.running("web"), shop.running("worker")) == ({2}, {1}, {2})
     assert shop.follow(change)["state"] == "succeeded"
     assert "raftyard service remove shop_migrate" in str(shop.verdicts[0])
     assert (shop.migrations, shop.running("web")) == ([1, 2], {4})
