@@ -37,7 +37,8 @@ def infer_admitted(tables: ClusterTables, service: Service) -> int:
     if service.last_started == BY_STEP or _has_writing_step(tables, service):
         return 0
     if update is None:
-        return service.template if service.has_begun or service.history or not is_unproven(service) else 0
+        has_waited = service.spec.depends_on and is_unproven(service) and not (service.has_begun or service.history)
+        return 0 if has_waited else service.template
     if update.completed_ms is not None or service.last_started == service.template:
         return service.template
     versions = tables.replicas_of(service).version_numbers()
