@@ -952,7 +952,7 @@ KINDS: Mapping[str, Kind] = {
         severity="notice",
         sentence="New versions are waiting for the job {service}, which is still running.",
         reason="If it hangs, stop it. The next deployment runs it again.",
-        command="raftyard service stop {service}",
+        command="raftyard stop {service}",
     ),
     "run-hangs": Kind(
         severity="warning",

@@ -152,7 +152,7 @@ def _gather_facts(
     if record.spec.is_job and state.has_outdated_runs(name):
         facts["ending_command"] = command_line("service", "restart", name, cluster=source.cluster)
     elif record.spec.is_job and state.is_awaited_run(name):
-        facts["ending_command"] = command_line("service", "stop", name, cluster=source.cluster)
+        facts["ending_command"] = command_line("stop", name, cluster=source.cluster)
     if record.update is not None and record.replacement.has_canary:
         facts["stopping"] = state.count_replaced_ending(record)
     if left_ms := _time_to_completion_ms(source, record):

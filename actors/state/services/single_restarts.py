@@ -13,7 +13,7 @@ from ..values.changes import Change
 from ..values.records import Refused
 from .like_compose import number_replica, set_stopped
 from .older_order import is_held_by_job
-from .running_jobs import describe_run, find_running_user
+from .running_jobs import find_running_user
 
 
 def restart_replica(tables: ClusterTables, change: Change, service: Service, number: int) -> None:
@@ -59,7 +59,8 @@ def _check_service(tables: ClusterTables, service: Service) -> None:
     if spec.is_job:
         raise Refused("invalid", f"{name} is a job, whose replicas run together; restart the whole service")
     if service.admitted is not None and (job := find_running_user(tables, service)):
-        raise Refused("invalid", f"{name} is in use; wait for {describe_run(job.name, 'stop')}")
+        advice = f"wait for its end, or end it with `raftyard stop {job.name}`"
+        raise Refused("invalid", f"{name} may be in use by the running job {job.name}; {advice}")
     if service.update is not None and service.update.is_active and not is_held(tables, service):
         raise Refused("invalid", f"{name} is being updated, which replaces its replicas; wait until that has ended")
 

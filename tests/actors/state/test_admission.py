@@ -121,11 +121,16 @@ def test_the_database_of_a_running_job_is_only_replaced_after_the_run(change):
     assert stack.tasks("shop_db") != before
 
 
+def test_the_restart_of_one_replica_is_refused_while_a_job_may_be_using_it():
+    stack = deployed({"api": server(1, {"deploy": {"replicas": 2}}), "migrate": job("slow", api="healthy")})
+    assert "raftyard stop shop_migrate" in stack.do(c.RestartService(name="shop_api", slot=2)).reason
+
+
 def test_the_status_says_how_to_end_a_job_that_holds_up_a_release():
     stack = deployed(shop(1))
     stack.up(**shop(2, "slow"))
     stack.pass_time(60)
-    assert list_problems(stack)["shop_migrate"]["command"] == "raftyard service stop shop_migrate"
+    assert list_problems(stack)["shop_migrate"]["command"] == "raftyard stop shop_migrate"
 
     stack.order(c.StopService, "migrate")
     assert stack.running() == PREVIOUS
