@@ -13,7 +13,7 @@ from typing import get_args
 
 import msgspec.inspect as inspect
 import pytest
-from test_released_rules import describe_changes_since_release
+from released_rules import describe_changes_since_release
 
 from raftyard.actors.raft import sessions
 from raftyard.actors.state import snapshots
