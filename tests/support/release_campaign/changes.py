@@ -3,9 +3,36 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
-from .shop_file import role_of
+from .graph import Dependency, follow_dependencies
+from .roles import role_of
+
+
+class WantedStack(NamedTuple):
+    """What GET shows of the services that have not left the file."""
+
+    images: dict[str, str] = {}
+    graph: tuple[Dependency, ...] = ()
+    """Without the dependencies on services that do not exist."""
+    turned_off: tuple[str, ...] = ()
+    """The services that are stopped, or scaled to 0."""
+
+    def list_needs(self, service: str) -> list[Dependency]:
+        """List all that a service needs, directly or not."""
+        return follow_dependencies(self.graph, service)
+
+
+def read_wanted_stack(services: list[dict[str, Any]]) -> WantedStack:
+    staying = [service for service in services if role_of(service["name"]) and not service.get("is_leaving")]
+    specs = {service["name"]: service["spec"] for service in staying}
+    edges = [Dependency(name, *need) for name, spec in specs.items() for need in spec.get("depends_on", {}).items()]
+    off = [service for service in staying if service.get("is_stopped") or service["spec"].get("replicas") == 0]
+    return WantedStack(
+        images={name: spec["image"] for name, spec in specs.items()},
+        graph=tuple([edge for edge in edges if edge.needed in specs]),
+        turned_off=tuple([service["name"] for service in off]),
+    )
 
 
 @dataclass(eq=False)
@@ -13,14 +40,21 @@ class OperatorChange:
     """A change that Raftyard has accepted."""
 
     verb: str
-    """`deploy`, `update`, `rollback`, `scale`, `stop`, `start`, `restart`, `cycle`, `remove`, `down` or `restore`."""
+    """`deploy`, `update`, `rollback`, `scale`, `stop`, `start`, `restart`, `pause`, `resume`, `run` for a cron service,
+    `remove`, `down` or `restore`."""
     began_s: float
     subjects: tuple[str, ...] = ()
-    """The services that the operator has named. Empty for a whole stack."""
+    """The services at which the command is aimed. Empty for a release of the whole stack, and for `down`."""
     images: dict[str, str] = field(default_factory=dict)
     """By service: what the operator has asked for, or what a rollback has promised."""
     plan: dict[str, Any] = field(default_factory=dict)
     answer: dict[str, Any] = field(default_factory=dict)
+    wanted: WantedStack = field(default_factory=WantedStack)
+    """Right after the change."""
+    schemas: dict[str, dict[str, int]] = field(default_factory=dict)
+    """By the images of a deployment: the schema that the file promises their programs."""
+    option: str = ""
+    """`--no-deps` or `--force-recreate`."""
     is_confirmed: bool = False
     """Whether the operator has accepted the risks of a rollback."""
     ends_cluster: bool = False

@@ -6,46 +6,57 @@ from __future__ import annotations
 from random import Random
 from typing import Any, NamedTuple
 
-STEPS = 5
+from .graph import Dependency, draw_graph
+from .roles import CRON, JOBS, SERVERS
+from .shop_file import find_prepared_role, list_first_roles
+
+STEPS = 4
 FAULTS = ("crash", "reboot", "power loss", "dead server")
 OPTIONS = {
     "like compose": 0.8,
-    "short monitor": 0.85,
-    "three hosts": 0.1,
-    "second cluster": 0.12,
-    "worker": 0.5,
-    "cache": 0.5,
-    "cache volume": 0.4,
-    "migration": 0.5,
+    "short monitor": 0.92,
+    "three hosts": 0.04,
+    "second cluster": 0.08,
+    "api": 0.25,
+    "worker": 0.45,
+    "cache": 0.25,
+    "cache volume": 0.5,
+    "migration": 0.65,
     "import": 0.25,
+    "assets": 0.15,
+    "report": 0.25,
+    "site step": 0.2,
+    "api step": 0.2,
+    "worker step": 0.1,
+    "files": 0.6,
+    "shared files": 0.2,
     "two replicas": 0.25,
     "healthcheck": 0.4,
-    "depends_on": 0.5,
     "password": 0.3,
     "allow": 0.2,
-    "db healthcheck": 0.5,
+    "db healthcheck": 0.3,
     "db password": 0.6,
     "db restarts": 0.6,
     "local port": 0.3,
     "public port": 0.2,
     "shared": 0.25,
-    "backups": 0.5,
+    "backups": 0.4,
+    "rollback on failure": 0.3,
 }
 """The share of the histories that begin with each option."""
-ROLLBACK_ON_FAILURE_SHARE = 0.3
-"""The share of the operators whose `up` has `--rollback-on-failure`."""
-CYCLE_SHARE = 0.5
-"""The share of the operators who turn their site off and on again after a failed migration."""
-DATABASE_RELEASE_SHARE = 0.4
-"""The share of the operators who release only their database during a slow migration."""
+_JOB_FLAWS = ("crashes", "crashes", "crashes", "slow", "slow", "slow", "fails once", "missing")
 _FLAWS = {
     "site": ("crashes", "crashes", "exits before it listens", "hangs", "cannot start", "missing", "errors", "slow"),
+    "api": ("crashes", "exits before it listens", "exits before it listens", "cannot start", "missing"),
     "worker": ("crashes", "cannot start", "missing"),
     "db": ("crashes", "crashes", "exits before it listens", "hangs", "hangs", "cannot start", "missing"),
     "cache": ("cannot start", "missing"),
-    "migration": ("crashes", "crashes", "slow", "slow", "missing"),
-}
-_SERVERS = ("site", "site", "worker", "db", "db", "cache")
+    CRON: ("crashes", "slow"),
+    "step": ("failing step", "failing step", "slow step"),
+} | dict.fromkeys(["migration", "import", "assets"], _JOB_FLAWS)
+_APPLICATION = ("site", "api", "worker", "migration", "import", "assets", CRON)
+"""The roles that are built from the shop's own code."""
+_OPTIONAL = ("api", "worker", "cache", "migration", "import", "assets", CRON)
 
 Edit = tuple[Any, ...]
 """The name of a method of `OperatorFile`, and its arguments."""
@@ -74,35 +85,39 @@ class OperatorHistory(NamedTuple):
 
     seed: int
     options: tuple[str, ...]
+    graph: tuple[Dependency, ...]
     steps: tuple[Step, ...]
 
+    def list_used_dependencies(self) -> list[Dependency]:
+        roles = list_first_roles(self.options)
+        roles += [edit[1] for step in self.steps for edit in step.edits if edit[0] == "build"]
+        return [edge for edge in self.graph if edge.dependent in roles and edge.needed in roles]
+
     def __str__(self) -> str:
-        return "\n".join([f"with {', '.join(self.options) or 'no options'}", *map(str, self.steps)])
+        edges = map(str, self.list_used_dependencies())
+        stack = [f"with {', '.join(self.options) or 'no options'}", f"where {', '.join(edges) or 'nothing waits'}"]
+        return "\n".join([*stack, *map(str, self.steps)])
 
 
 def draw_history(seed: int) -> OperatorHistory:
     chance = Random(f"history/{seed}")
     options = tuple([option for option, share in OPTIONS.items() if chance.random() < share])
+    graph = draw_graph(chance, list_first_roles(options))
     author = _Author(chance, options)
     steps = [author.draw_first_deployment()]
     while len(steps) <= STEPS:
-        steps.append(author.draw_step(steps[-1]))
-    if chance.random() < ROLLBACK_ON_FAILURE_SHARE:
-        options += ("rollback on failure",)
-    failures = [number for number, step in enumerate(steps) if ("build", "migration", "crashes") in step.edits]
-    if failures and steps[failures[-1]].next_after_s is None and chance.random() < CYCLE_SHARE:
-        steps.insert(failures[-1] + 1, Step("cycle_site", (chance.choice(["stop", "scale"]),)))
-    migrations = [number for number, step in enumerate(steps) if ("build", "migration", "slow") in step.edits]
-    if migrations and steps[migrations[-1]].next_after_s and chance.random() < DATABASE_RELEASE_SHARE:
-        interface = steps[migrations[-1]].arguments[0]
-        steps.insert(migrations[-1] + 1, Step("deploy", (interface,), (("build", "db"),)))
-    return OperatorHistory(seed, options, tuple(steps))
+        steps += author.draw_steps(steps[-1])
+    return OperatorHistory(seed, options, graph, (*steps, Step("repair", (author.draw_interface(),))))
 
 
 class _Author:
     def __init__(self, chance: Random, options: tuple[str, ...]) -> None:
         self._chance, self._options = chance, options
+        self._roles = list_first_roles(options)
+        self._prepared_role = find_prepared_role(options)
         self._has_changed = False
+        self._flawed_role = ""
+        """The last one that has got a flaw."""
 
     def draw_first_deployment(self) -> Step:
         """A new stack often fails before anything listens."""
@@ -111,61 +126,92 @@ class _Author:
             edits = self._draw_bad_build()
         elif chance.random() < 0.1:
             edits = [("build", chance.choice(["site", "db"]), "exits before it listens")]
-        return Step("deploy", (self._draw_interface(),), tuple(edits))
+        return Step("deploy", (self.draw_interface(),), tuple(edits))
 
-    def draw_step(self, last: Step) -> Step:
-        """Faults and rollbacks mostly follow a release."""
+    def draw_steps(self, last: Step) -> list[Step]:
+        """Faults and rollbacks mostly follow a release. What has been turned off is mostly turned on again."""
         follows_release = last.verb in ("deploy", "update", "roll_back")
         follows_flaw = any(len(edit) == 3 for edit in last.edits)
-        weights = {self._draw_deployment: 10, self._draw_rollback: 2, self._draw_fault: 1, self._draw_chore: 3}
+        weights = {self._draw_deployment: 10, self._draw_rollback: 2, self._draw_fault: 1, self._draw_chore: 4}
         if follows_release:
-            weights |= {self._draw_deployment: 8, self._draw_rollback: 5, self._draw_fault: 3, self._draw_chore: 4}
+            weights |= {self._draw_deployment: 8, self._draw_rollback: 5, self._draw_fault: 3, self._draw_chore: 7}
         if follows_flaw and last.next_after_s is None:
-            weights[self._draw_fault] = 18
+            weights |= {self._draw_fault: 14, self._draw_rollback: 8, self._draw_chore: 10}
         if not self._has_changed:
-            weights |= {self._draw_deployment: 30, self._draw_rollback: 0}
+            weights |= {self._draw_deployment: 50, self._draw_rollback: 0}
         [draw] = self._chance.choices([*weights], [*weights.values()])
         step = draw()
         self._has_changed |= step.verb == "deploy"
-        is_migrating = ("build", "migration", "slow") in step.edits
-        if self._chance.random() < (0.7 if is_migrating else 0.2):
-            return step._replace(next_after_s=self._chance.choice([0, 1, 2, 4, 7]))
-        return step
+        has_slow_job = any(edit[1:] in [(job, "slow") for job in JOBS] or "slow step" in edit for edit in step.edits)
+        if self._chance.random() < (0.8 if has_slow_job else 0.2):
+            step = step._replace(next_after_s=self._chance.choice([0, 1, 2, 4, 7]))
+        reverse = _reverse_step(step)
+        return [step, reverse] if reverse and self._chance.random() < 0.7 else [step]
 
-    def _draw_interface(self) -> str:
+    def draw_interface(self) -> str:
         if "like compose" not in self._options:
             return self._chance.choice(["REST", "Python"])
         return self._chance.choice(["up", "up", "dashboard", "REST", "Python"])
 
+    def _draw_role(self) -> str:
+        """Any service of the stack, but more often its site, its database, and the one with the last flaw."""
+        roles = [*self._roles, "site", "db"]
+        if self._prepared_role:
+            roles.append("step")
+        if self._flawed_role:
+            roles += [self._flawed_role] * 2
+        return self._chance.choice(roles)
+
+    def _draw_built_role(self) -> str:
+        role = self._draw_role()
+        return self._prepared_role if role == "step" else role
+
     def _draw_deployment(self) -> Step:
         chance = self._chance
         if chance.random() < 0.1:
-            role = chance.choice(_SERVERS)
+            role = self._draw_built_role()
             return Step("update", (role, chance.choice(["", chance.choice(_FLAWS[role])])))
-        edits = chance.choices([[("fix",)], [("revert",)], []], [6, 3, 1])[0]
-        if "import" in self._options and not self._has_changed:
+        is_up = "like compose" in self._options
+        if is_up and self._has_changed and chance.random() < 0.25:
+            return self._draw_partial_up()
+        edits = chance.choices([[("fix",)], [("revert",)], []], [6, 3, 2])[0]
+        if "import" in self._options and not self._has_changed and chance.random() < 0.4:
             edits.append(("drop", "import"))  # It has loaded the first data.
         for _ in range(chance.choice([1, 1, 2, 3])):
             edits += self._draw_edits()
-        if chance.random() < 0.55:
+        if chance.random() < 0.6:
             edits += self._draw_bad_build()
-        if "like compose" in self._options and chance.random() < 0.08:
-            return Step("deploy", ("up", chance.choice(_SERVERS)), tuple(edits))
-        return Step("deploy", (self._draw_interface(),), tuple(edits))
+        return Step("deploy", (self.draw_interface(),), tuple(dict.fromkeys(edits)))
+
+    def _draw_partial_up(self) -> Step:
+        """Release or recreate one service, or recreate all."""
+        chance, role = self._chance, self._draw_built_role()
+        edits = chance.choices([[("build", role)], self._draw_edits(), []], [6, 1, 1])[0]
+        arguments = [(role,), (role, "--no-deps"), (role, "--force-recreate"), ("", "--force-recreate")]
+        return Step("deploy", ("up", *chance.choices(arguments, [3, 6, 1, 1])[0]), tuple(edits))
 
     def _draw_bad_build(self) -> list[Edit]:
-        role = self._chance.choice([*_SERVERS, "site", "migration", "migration"])
-        flawed = ("build", role, self._chance.choice(_FLAWS[role]))
-        return [("build", "site"), flawed] if role == "migration" else [flawed]
+        """A job's flaw comes with new code for the others, and so does that of half of the servers."""
+        chance = self._chance
+        jobs = [role for role in self._roles if role in JOBS] + ["step"] * bool(self._prepared_role)
+        role = chance.choice([*self._roles, "site", "db", *jobs, *jobs])
+        self._flawed_role = role
+        built = self._prepared_role if role == "step" else role
+        others = self._draw_new_code() if role in JOBS or chance.random() < 0.5 else []
+        return [*[edit for edit in others if edit[1] != built], ("build", built, chance.choice(_FLAWS[role]))]
+
+    def _draw_new_code(self) -> list[Edit]:
+        return [("build", role) for role in self._roles if role in _APPLICATION and self._chance.random() < 0.75]
 
     def _draw_edits(self) -> list[Edit]:
         chance = self._chance
         weighted: list[tuple[float, list[Edit]]] = [
-            (3, [("build", "site")]),
-            (2, [("build", "site"), ("build", "migration")]),
-            (3, [("build", chance.choice(["db", "db", "worker", "cache", "import"]))]),
-            (4, [("rename", chance.choice([*_SERVERS, "cache", "migration"]))]),
-            (2, [("drop", chance.choice(["worker", "cache", "migration", "import"]))]),
+            (2, [("build", "site")]),
+            (2, self._draw_new_code()),
+            (3, [("build", chance.choice(["db", self._draw_built_role()]))]),
+            (1, [("build", chance.choice(_OPTIONAL))]),
+            (4, [("rename", self._draw_built_role())]),
+            (2, [("drop", chance.choice([role for role in _OPTIONAL if role in self._roles] or _OPTIONAL))]),
             (2, [("toggle", chance.choice(["password", "allow", "db password", "cache volume"]))]),
             (1.5, [("switch_volume", chance.randint(1, 3))]),
             (1, [("publish", chance.choice(["closed", "local", "public"]))]),
@@ -175,27 +221,44 @@ class _Author:
 
     def _draw_rollback(self) -> Step:
         chance = self._chance
-        target = chance.choice(["stack", "stack", "stack", chance.randint(1, 4), chance.choice(_SERVERS)])
+        target = chance.choices(["stack", chance.randint(1, 4), self._draw_role()], [5, 2, 4])[0]
         return Step("roll_back", (target, chance.choice(["unattended", "confirms", "confirms"])))
 
     def _draw_fault(self) -> Step:
         fault = self._chance.choice(["crash", *FAULTS])
-        return Step("suffer", (fault, self._chance.choice(_SERVERS)))
+        return Step("suffer", (fault, self._draw_role()))
 
     def _draw_chore(self) -> Step:
         chance = self._chance
-        role = chance.choice(_SERVERS)
-        steps = [
-            Step("scale", (chance.choice(["site", "worker"]), chance.randint(0, 3), chance.choice(["patch", "call"]))),
-            Step("stop", (role,)),
-            Step("start", (role,)),
-            Step("restart", (role,)),
-            Step("remove", (role,)),
-            Step("down"),
-            Step("run", (chance.choice(["", "", "psql"]),)),
+        role = self._draw_role()
+        target = chance.choice([role, role, role, "stack"])
+        most = 3 if role in SERVERS and role not in ("db", "cache") else 1
+        weighted = [
+            (2, Step("scale", (role, chance.choice([0, chance.randint(0, most)]), chance.choice(["patch", "call"])))),
+            (2, Step("stop", (target,))),
+            (0.5, Step("start", (target,))),
+            (3, Step("restart", (target,))),
+            (1, Step("pause", (role,))),
+            (0.5, Step("resume", (role,))),
+            (1, Step("remove", (role,))),
+            (1, Step("down")),
+            (1, Step("run", (chance.choice(["", "", "psql"]),))),
         ]
+        if CRON in self._options:
+            weighted.append((5, Step("run_cron")))
         if "backups" in self._options:
-            steps += [Step("back_up"), Step("restore", (chance.randint(0, 2),))] * 2
+            weighted += [(1, Step("back_up")), (2, Step("restore", (chance.randint(0, 2),)))]
         if "second cluster" in self._options:
-            steps += [Step("remove_cluster", (chance.choice(["DELETE", "PUT"]),))] * 4
-        return chance.choice(steps)
+            weighted.append((6, Step("remove_cluster", (chance.choice(["DELETE", "PUT"]),))))
+        return chance.choices([step for _, step in weighted], [weight for weight, _ in weighted])[0]
+
+
+def _reverse_step(step: Step) -> Step | None:
+    match step.verb, step.arguments:
+        case "stop", arguments:
+            return Step("start", arguments)
+        case "pause", arguments:
+            return Step("resume", arguments)
+        case "scale", (role, 0, interface):
+            return Step("scale", (role, 1, interface))
+    return None

@@ -9,24 +9,46 @@ from typing import Any
 from raftyard.actors import requests as r
 from raftyard.actors.errors import Conflict, InvalidRequest, NotFound
 from raftyard.actors.messages import ORCHESTRATOR
+from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.rollouts.waiting import versions_in
+from raftyard.projects.service_choice import ServiceChoice
 
-from .changes import OperatorChange
+from .changes import OperatorChange, read_wanted_stack
+from .command_line import ShopCommandLine, choose_services, select_awaited
 from .history import OperatorHistory, Step
+from .promises.listed_outcomes import OutcomesAreTrue
+from .promises.ordered_versions import VersionsWaitForTheirNeeds
 from .promises.planned_effects import EffectsArePlanned
+from .promises.possible_repairs import RepairsArePossible
 from .promises.previous_release import PreviousReleaseServes
 from .promises.promise import BrokenPromise, PromiseChecker
 from .promises.removals_and_restores import RemovalsEndAndRestoresWork
 from .promises.safe_volumes import VolumesAreSafe
+from .promises.schema import CodeHasItsSchema
 from .promises.true_success import SuccessIsTrue
-from .shop_file import JOBS, LOGIN, NAMES, STACK, OperatorFile
-from .world import ShopWorld
+from .promises.undisturbed_jobs import JobsAreUndisturbed
+from .roles import CRON, NAMES, STACK, STEP_SUFFIX
+from .shop_file import LOGIN, OperatorFile
+from .world import SeenContainer, ShopWorld
 
-CHECKERS = (PreviousReleaseServes, EffectsArePlanned, VolumesAreSafe, SuccessIsTrue, RemovalsEndAndRestoresWork)
+CHECKERS = (
+    CodeHasItsSchema,
+    VersionsWaitForTheirNeeds,
+    JobsAreUndisturbed,
+    RepairsArePossible,
+    PreviousReleaseServes,
+    EffectsArePlanned,
+    VolumesAreSafe,
+    SuccessIsTrue,
+    OutcomesAreTrue,
+    RemovalsEndAndRestoresWork,
+)
 OUTCOMES = ("worked", "rolled back", "paused", "job failed", "timed out", "in progress")
 """What has become of the last release when a fault happens."""
 TIMEOUT_S = 50
-"""How long the operator waits for a verdict."""
+"""How long the operator waits for a verdict on a change that may hang."""
+SOUND_TIMEOUT_S = 150
+"""And on a deployment without a flaw, whose slow programs can follow each other."""
 MAX_DEBT_S = 90
 """How long checkers wait for what they still expect after that."""
 UP_MONITOR_S = 0.5
@@ -44,7 +66,7 @@ class OperatorPlayer:
         say: Callable[[str], None] = lambda _: None,
     ) -> None:
         self.history, self._say = history, say
-        self.file = OperatorFile(history.options)
+        self.file = OperatorFile(history.options, history.graph)
         hosts = 3 if "three hosts" in history.options else 1
         self.world = ShopWorld(history.seed, hosts, self.file.builds, self._watch)
         self.checkers = [checker(self.world) for checker in checkers]
@@ -86,35 +108,59 @@ class OperatorPlayer:
 
     # -- releases
 
-    def deploy(self, interface: str, only: str = "") -> None:
+    def deploy(self, interface: str, only: str = "", option: str = "") -> None:
         """`up` sends a finished document, and the dashboard a text. With `only`, it is `up SERVICE`."""
-        file = self.file
+        file, world = self.file, self.world
         is_text = interface in ("dashboard", "REST")
         document = file.write(has_variables=is_text)
         if "like compose" in file.options:
             document["x-raftyard"] = {"like_compose": True}
-        if only in file.programs:
-            self._deactivate_others(document, file.names[only])
+        names = (file.names[only],) if only in file.programs else ()
+        choice = ServiceChoice(names, with_dependencies=option != "--no-deps")
+        before = {"services": self._list_services() if names or option else []}
+        if names:
+            document = choose_services(document, choice, before["services"])
         sent: dict[str, Any] = {"document": document}
         if is_text:
             sent = {"document": json.dumps(document), "variables": {"LOGIN": LOGIN}}
-        plan = self.world.ask(r.DescribePlan(body={"stack": {"name": STACK, **sent}}))
-        images = {f"{STACK}_{name}": service["image"] for name, service in document["services"].items()}
-        change = OperatorChange("deploy", self.world.now_s, images=images, plan=plan)
-        change.subjects = tuple(images) if only in file.programs else ()
-        change.db_port = file.db_port if file.service("db") in images else ""
+        plan = world.ask(r.DescribePlan(body={"stack": {"name": STACK, **sent}}))
+        change = self._describe_deployment(document, plan, is_partial=bool(names))
+        change.option = option if names or option == "--force-recreate" else ""
         change.max_monitor_s = UP_MONITOR_S if interface == "up" else None
         change.rolls_back_on_failure = interface == "up" and "rollback on failure" in file.options
         version = plan["version"] if interface == "dashboard" else None
         self._send(change, r.ChangeStack(stack=STACK, body=sent if is_text else document, version=version))
+        if option == "--force-recreate":
+            change.answer = ShopCommandLine(world).recreate(choice, document, before, change.answer)
+        if names:
+            change.answer = select_awaited(change.answer, document)
 
-    def _deactivate_others(self, document: dict[str, Any], name: str) -> None:
-        """Keep a service with all that it depends on."""
-        services, chosen = document["services"], [name]
-        for service in chosen:
-            chosen += [other for other in services[service].get("depends_on", ()) if other not in chosen]
-        document["services"] = {service: services[service] for service in chosen}
-        document["x-raftyard-inactive"] = [other for names in NAMES.values() for other in names if other not in chosen]
+    def _describe_deployment(
+        self, document: dict[str, Any], plan: dict[str, Any], *, is_partial: bool
+    ) -> OperatorChange:
+        file, change = self.file, OperatorChange("deploy", self.world.now_s, plan=plan)
+        for role, program in file.programs.items():
+            if file.names[role] not in active_services(document):
+                continue
+            change.images[file.service(role)] = program.image
+            change.schemas[program.image] = file.read_schema(role)
+            if role == file.prepared_role:
+                change.images[file.service(role) + STEP_SUFFIX] = program.image
+        change.subjects = tuple(change.images) if is_partial else ()
+        change.db_port = file.db_port if file.service("db") in change.images else ""
+        return change
+
+    def repair(self, interface: str) -> None:
+        """Deploy the file without any flaw. No fault and no command follows, so this has to succeed."""
+        while self.world.has_fault:
+            self._follow_changes()
+        for change in self._awaited:
+            change.rolls_back_on_failure = False
+        self.file.fix()
+        try:
+            self.deploy(interface)
+        except REFUSALS as refusal:
+            raise BrokenPromise(RepairsArePossible.name, f"a sound deployment is refused: {refusal}") from None
 
     def update(self, role: str, flaw: str) -> None:
         """Change an image without the file, as `service update` does."""
@@ -174,31 +220,35 @@ class OperatorPlayer:
         self.world.ask(r.SubmitServiceCall(body=call, wait_s=10))
         self._send(change, r.DescribeService(service=service))
 
-    def stop(self, role: str) -> None:
-        self._command("stop", role, r.StopService)
+    def stop(self, target: str) -> None:
+        """Stop the service of a role, or the stack."""
+        everything = [service["name"] for service in self._list_services()]
+        services = everything if target == "stack" else [self._find_service(target)]
+        for service in services:
+            self._send(OperatorChange("stop", self.world.now_s, (service,)), r.StopService(service=service))
 
-    def start(self, role: str) -> None:
-        self._command("start", role, r.StartService)
+    def start(self, target: str) -> None:
+        self._run_command("start", target)
 
-    def restart(self, role: str) -> None:
-        self._command("restart", role, r.RestartService)
+    def restart(self, target: str) -> None:
+        self._run_command("restart", target)
 
-    def cycle_site(self, method: str) -> None:
-        """Turn a site that serves off for a while, and on again."""
-        world, service = self.world, self._find_service("site")
-        if world.why_visitors_fail() or {site.service for site in world.list_visited()} != {service}:
-            return
-        off, on = r.StopService(service=service), r.StartService(service=service)
-        if method == "scale":
-            replicas = world.ask(r.DescribeService(service=service))["replicas"]
-            off = r.ChangeService(service=service, body={"replicas": 0}, is_patch=True)
-            on = r.ChangeService(service=service, body={"replicas": replicas}, is_patch=True)
-        change = OperatorChange("cycle", world.now_s, (service,))
-        self._tell(change)
-        world.ask(off)
-        world.wait(8)
-        change.answer = world.ask(on)
-        self._awaited.append(change)
+    def _run_command(self, verb: str, target: str) -> None:
+        name = STACK if target == "stack" else self._find_service(target)
+        change, before = OperatorChange(verb, self.world.now_s), self.world.containers
+        if changed := ShopCommandLine(self.world).run_command(verb, name):
+            change.subjects = tuple([service["name"] for service in changed])
+            change.answer = {"services": changed, "log_index": changed[-1].get("log_index", 0)}
+            self._accept(change, before)
+
+    def pause(self, role: str) -> None:
+        self._command("pause", role, r.PauseUpdate)
+
+    def resume(self, role: str) -> None:
+        self._command("resume", role, r.ResumeUpdate)
+
+    def run_cron(self) -> None:
+        self._command("run", CRON, r.RunService)
 
     def remove(self, role: str) -> None:
         self._command("remove", role, r.RemoveService)
@@ -261,9 +311,14 @@ class OperatorPlayer:
 
     def _find_service(self, role: str) -> str:
         """Prefer the name in the file, but a rollback may have brought back the other one."""
-        existing = [service["name"] for service in self.world.ask(r.DescribeServices())["results"]]
+        if role == "step":
+            return self._find_service(self.file.prepared_role or "site") + STEP_SUFFIX
+        existing = [service["name"] for service in self._list_services()]
         names = [self.file.service(role), *[f"{STACK}_{name}" for name in NAMES[role]]]
         return next((name for name in names if name in existing), names[0])
+
+    def _list_services(self) -> list[dict[str, Any]]:
+        return self.world.ask(r.DescribeServices())["results"]
 
     # -- faults
 
@@ -272,7 +327,7 @@ class OperatorPlayer:
         world = self.world
         while world.has_fault:
             self._follow_changes()
-        running = [container for container in world.list_running() if container.role not in JOBS]
+        running = world.containers
         victim = next((container for container in running if container.role == role), next(iter(running), None))
         if fault != "crash":
             world.break_host(fault, victim)
@@ -298,16 +353,22 @@ class OperatorPlayer:
     # -- waiting
 
     def _send(self, change: OperatorChange, request: Any) -> None:
-        """Checkers see what ran before the request, because its answer may take a while."""
         before = self.world.containers
         change.answer = self.world.ask(request)
+        self._accept(change, before)
+
+    def _accept(self, change: OperatorChange, before: list[SeenContainer]) -> None:
+        """Checkers see what ran `before` the request, because its answer may take a while."""
+        is_stack = isinstance(change.answer.get("services"), list) and change.is_release
+        change.wanted = read_wanted_stack(change.answer["services"] if is_stack else self._list_services())
         self.world.containers = before
         for danger in change.plan.get("dangers", ()):
             self.say(f"  {danger['kind']}: {danger['sentence']}")
         if change.verb == "rollback":
             self.say(f"  to release {change.plan['release']}: {change.plan['changes']}")
         self._tell(change)
-        self._awaited.append(change)
+        if change.verb not in ("pause", "run"):  # These commands cannot wait.
+            self._awaited.append(change)
         if change.is_release:
             self._release = change
 
@@ -316,6 +377,13 @@ class OperatorPlayer:
             checker.note_change(change)
 
     def _watch(self) -> None:
+        world = self.world
+        events = [(run.started_s, "starts", run) for run in world.started]
+        events += [
+            (run.ended_s, "is stopped" if run.was_stopped else f"exits {run.exit_code}", run) for run in world.ended
+        ]
+        for at_s, event, run in sorted(events, key=lambda event: event[0]):
+            self._say(f"{at_s:6.1f} s      {run.service} {run.image} {event}")
         for checker in self.checkers:
             checker.watch()
 
@@ -327,7 +395,7 @@ class OperatorPlayer:
             return
         for change in list(self._awaited):
             verdict = self._ask_for_verdict(change)
-            if verdict["is_final"] or self.world.now_s - change.began_s > TIMEOUT_S:
+            if verdict["is_final"] or self.world.now_s - change.began_s > self._choose_timeout_s(change):
                 self.say(f"  {change.verb} {verdict['state']}: {verdict['message']}")
                 self._awaited.remove(change)
                 change.verdict = verdict
@@ -335,6 +403,10 @@ class OperatorPlayer:
                     checker.note_verdict(change)
                 if change.rolls_back_on_failure and verdict["state"] == "failed":
                     self._undo_deployment(change)
+
+    def _choose_timeout_s(self, change: OperatorChange) -> float:
+        is_sound = all(self.world.builds[image].is_sound for image in change.images.values())
+        return SOUND_TIMEOUT_S if change is self._release and change.verb == "deploy" and is_sound else TIMEOUT_S
 
     def _ask_for_verdict(self, change: OperatorChange) -> dict[str, Any]:
         if change.verb == "down":
@@ -368,5 +440,5 @@ class OperatorPlayer:
             world.wait(1 if world.now_s - began_s < 10 else 5)
         for checker in self.checkers:
             checker.note_rest()
-        running = sorted(f"{container.service} {container.program.image}" for container in world.list_running())
+        running = sorted(f"{container.service} {container.image}" for container in world.containers)
         self.say(f"  running: {', '.join(running)}")

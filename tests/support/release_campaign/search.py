@@ -48,8 +48,8 @@ def play_history(
 
 
 def reduce_history(failed: Played) -> Played:
-    """Leave out steps, edits and options, one at a time, while the same promise breaks."""
-    for shorten in (_without_step, _without_edit, _without_option):
+    """Leave out steps, edits, options and dependencies, one at a time, while the same promise breaks."""
+    for shorten in (_without_step, _without_edit, _without_option, _without_dependency):
         position = 0
         while position < len(candidates := [*shorten(failed.history)]):
             played = play_history(candidates[position])
@@ -78,6 +78,11 @@ def _without_option(history: OperatorHistory) -> Iterator[OperatorHistory]:
     for option in history.options:
         if option != "like compose":
             yield history._replace(options=tuple([other for other in history.options if other != option]))
+
+
+def _without_dependency(history: OperatorHistory) -> Iterator[OperatorHistory]:
+    for edge in history.list_used_dependencies():
+        yield history._replace(graph=tuple([other for other in history.graph if other != edge]))
 
 
 def describe_failure(failed: Played) -> str:

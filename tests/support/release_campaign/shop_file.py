@@ -2,75 +2,38 @@
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from collections.abc import Collection
+from typing import Any
 
-STACK, DOMAIN = "shop", "shop.test"
-NAMES = {
-    "site": ("web", "app"),
-    "worker": ("worker", "jobs"),
-    "db": ("db", "postgres"),
-    "cache": ("redis", "valkey"),
-    "migration": ("migrate", "upgrade"),
-    "import": ("import", "seed"),
-}
-"""The two names that the service with each role can have."""
-JOBS = ("migration", "import")
-SLOW_START_S = 16
-FLAWS: dict[str, dict[str, Any]] = {
-    "": {},
-    "crashes": {"run_s": 1, "exit_code": 1},
-    "exits before it listens": {"start_s": 9_000, "run_s": 1.5, "exit_code": 1},
-    "hangs": {"start_s": 9_000},
-    "cannot start": {"fails_to_start": True},
-    "missing": {},
-    "errors": {},
-    "slow": {"start_s": SLOW_START_S},
-}
-"""How a program behaves. The image of `missing` is in no registry, and with `errors`, visitors get status 500."""
-HARMLESS = ("", "slow")
-"""A slow program migrates the database before it listens, or before it exits if it is a job."""
-JOB_S, SLOW_JOB_S = 0.5, 8
+from .graph import Dependency, follow_dependencies
+from .roles import CRON, DOMAIN, JOBS, NAMES, STACK, ShopBuild
+
 LOGIN = "ann:$apr1$abcdefgh$H1Dvq9XFZuqalot7iQyDm1"
 HEALTHCHECK = {"test": ["CMD", "check"], "interval": "3s", "retries": 3}
 DB_PORTS = {"closed": [], "local": ["127.0.0.1:5432:5432"], "public": ["5432:5432"]}
+_CONDITIONS = {
+    "started": "service_started",
+    "healthy": "service_healthy",
+    "completed": "service_completed_successfully",
+}
 
 
-class ShopBuild(NamedTuple):
-    """A build of one role. Higher tags are newer."""
-
-    role: str
-    tag: int
-    flaw: str = ""
-
-    @property
-    def image(self) -> str:
-        name = {"db": "postgres:15.", "cache": "redis:7."}.get(self.role, f"{self.role}:")
-        return f"{name}{self.tag}{'-missing' if self.flaw == 'missing' else ''}"
-
-    @property
-    def is_sound(self) -> bool:
-        return self.flaw in HARMLESS
-
-    @property
-    def behaviour(self) -> dict[str, Any]:
-        if self.role not in JOBS:
-            return FLAWS[self.flaw]
-        return {"run_s": SLOW_JOB_S if self.flaw == "slow" else JOB_S, "exit_code": int(self.flaw == "crashes")}
+def list_first_roles(options: Collection[str]) -> list[str]:
+    return [role for role in NAMES if role in ("site", "db") or role in options]
 
 
-def role_of(service: str) -> str:
-    """Return the role of a service, or nothing for a temporary one. A `pre_start` step is a migration."""
-    name = service.removeprefix(f"{STACK}_")
-    if "pre_start" in name:
-        return "migration"
-    return next((role for role, names in NAMES.items() if name in names), "")
+def find_prepared_role(options: Collection[str]) -> str:
+    """Return the role that has a `pre_start` step, or nothing."""
+    return next((role for role in list_first_roles(options) if f"{role} step" in options), "")
 
 
 class OperatorFile:
     """`options` are the habits of its author, and the settings that are switched on."""
 
-    def __init__(self, options: tuple[str, ...]) -> None:
+    def __init__(self, options: tuple[str, ...], graph: tuple[Dependency, ...]) -> None:
         self.options = set(options)
+        self.prepared_role = find_prepared_role(options)
+        self._graph = graph
         self.names = {role: names[0] for role, names in NAMES.items()}
         self.builds: dict[str, ShopBuild] = {}
         """All programs so far, by their images."""
@@ -78,12 +41,22 @@ class OperatorFile:
         self.volume = 1
         self.db_port = next((kind for kind in DB_PORTS if f"{kind} port" in options), "closed")
         self.replicas = 2 if "two replicas" in options else 1
-        for role in NAMES:
-            if role in ("site", "db") or role in options:
-                self.build(role)
+        for role in list_first_roles(options):
+            self.build(role)
 
     def service(self, role: str) -> str:
         return f"{STACK}_{self.names[role]}"
+
+    def list_dependencies(self) -> list[Dependency]:
+        return [edge for edge in self._graph if edge.dependent in self.programs and edge.needed in self.programs]
+
+    def read_schema(self, role: str) -> dict[str, int]:
+        """Return the schema for which the program of a role is written: the tag of each job that comes before it."""
+        edges = follow_dependencies(self.list_dependencies(), role)
+        schema = {edge.needed: self.programs[edge.needed].tag for edge in edges if edge.condition == "completed"}
+        if self.prepared_role in (role, *[edge.needed for edge in edges]):
+            schema["step"] = self.programs[self.prepared_role].tag
+        return schema
 
     # -- edits
 
@@ -139,24 +112,38 @@ class OperatorFile:
         self._complete_db(services["db"])
         if "cache" in services:
             services["cache"] |= {"volumes": ["/data"]} if "cache volume" in self.options else {"tmpfs": ["/data"]}
+        if "api" in services:
+            services["api"]["ports"] = ["8081:80"]
         settings: dict[str, Any] = {"shared": True} if "shared" in self.options else {}
         if "backups" in self.options:
             settings["backup"] = {"to": "sftp:nas:/srv", "password": "secret"}
-        return {
-            "services": {self.names[role]: service for role, service in services.items()},
-            "volumes": {f"data{self.volume}": {"x-raftyard": settings}},
-        }
+        volumes = {f"data{self.volume}": {"x-raftyard": settings}}
+        if self.prepared_role in services:
+            self._add_step(services[self.prepared_role], volumes)
+        for role, needed, condition in self.list_dependencies():
+            services[role].setdefault("depends_on", {})[self.names[needed]] = {"condition": _CONDITIONS[condition]}
+            if condition == "healthy":
+                services[needed]["healthcheck"] = HEALTHCHECK
+        return {"services": {self.names[role]: service for role, service in services.items()}, "volumes": volumes}
 
     def _write_service(self, program: ShopBuild) -> dict[str, Any]:
         service = {"image": program.image, "restart": "always", "x-raftyard": {"simulate": program.behaviour}}
-        service["deploy"] = {}
-        if "short monitor" in self.options:
-            service["deploy"] = {"update_config": {"monitor": "2s"}, "rollback_config": {"monitor": "2s"}}
+        service["deploy"] = {"replicas": 1}
         if program.role in JOBS:
-            service |= {"restart": "no", "deploy": {"mode": "replicated-job"}}
-            condition = "service_healthy" if "db healthcheck" in self.options else "service_started"
-            service["depends_on"] = {self.names["db"]: {"condition": condition}}
+            service["restart"] = "on-failure:2" if program.flaw == "fails once" else "no"
+            service["deploy"]["mode"] = "replicated-job"
+        elif program.role == CRON:
+            service["restart"] = "no"
+            service["x-raftyard"] |= {"mode": "cron", "schedule": "* * * * *"}
+        elif "short monitor" in self.options:
+            service["deploy"] |= {"update_config": {"monitor": "2s"}, "rollback_config": {"monitor": "2s"}}
         return service
+
+    def _add_step(self, service: dict[str, Any], volumes: dict[str, Any]) -> None:
+        service["pre_start"] = [{"command": ["prepare"]}]
+        if "files" in self.options:
+            service["volumes"] = ["files:/files"]
+            volumes["files"] = {"x-raftyard": {"shared": True} if "shared files" in self.options else {}}
 
     def _complete_site(self, services: dict[str, Any], login: str) -> None:
         site, domain = services["site"], {"name": DOMAIN}
@@ -170,11 +157,6 @@ class OperatorFile:
             site["healthcheck"] = HEALTHCHECK
         stores = [role for role in ("db", "cache") if role in services]
         site["environment"] = {f"{role.upper()}_HOST": self.names[role] for role in stores}
-        site["depends_on"] = {}
-        if "depends_on" in self.options:
-            site["depends_on"] = {self.names[role]: {"condition": "service_started"} for role in stores}
-        if "migration" in services:
-            site["depends_on"][self.names["migration"]] = {"condition": "service_completed_successfully"}
 
     def _complete_db(self, db: dict[str, Any]) -> None:
         db["volumes"] = [f"data{self.volume}:/var/lib/postgresql/data"]

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+import math
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, NamedTuple
+
+from msgspec.structs import replace
 
 from raftyard.actors.errors import Unavailable
 from raftyard.actors.messages import cluster_actor
@@ -12,14 +15,16 @@ from raftyard.actors.runtimes.interface import PortCheck
 from raftyard.actors.runtimes.simulated.volumes import VolumeUse
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape, EngineShape
+from raftyard.actors.state.specs.service import Simulated
 from raftyard.actors.system import AskTimeout, NoSuchActor
 
-from .shop_file import DOMAIN, JOBS, NAMES, STACK, ShopBuild, role_of
+from .roles import DOMAIN, NAMES, SERVERS, STACK, ShopBuild, role_of
 
 TICK_S = 0.5
 VISITS_PER_S = 6
 MAX_ANSWER_S = 60
-_LISTENING = {f"{STACK}_{name}": role in ("site", "db", "cache") for role, names in NAMES.items() for name in names}
+_LISTENERS = ("site", "api", "db", "cache")
+_LISTENING = {f"{STACK}_{name}": role in _LISTENERS for role, names in NAMES.items() for name in names}
 
 
 class SeenContainer(NamedTuple):
@@ -28,24 +33,46 @@ class SeenContainer(NamedTuple):
     host: str
     key: Any
     service: str
+    image: str
     program: ShopBuild
     env: Mapping[str, str]
     port: int
     started_s: float
-    is_running: bool
     is_ready: bool
-    exit_code: int | None
-    was_stopped: bool
-    """Whether its engine was told to end it."""
+    ended_s: float = math.inf
+    exit_code: int | None = None
+    was_stopped: bool = False
+    """Whether something else than its program has ended it."""
 
     @property
     def role(self) -> str:
         return role_of(self.service)
 
     @property
+    def is_running(self) -> bool:
+        return self.ended_s == math.inf
+
+    @property
+    def ready_s(self) -> float:
+        """When it is ready, unless it ends before."""
+        return self.started_s + self.program.behaviour.get("start_s", 0)
+
+    @property
     def is_working(self) -> bool:
         """Whether it is a server that is ready, and would stay so."""
-        return self.is_ready and self.program.is_sound and self.role not in ("", *JOBS)
+        return self.is_ready and self.program.is_sound and self.role in SERVERS
+
+    @property
+    def has_completed(self) -> bool:
+        return self.exit_code == 0 and not self.was_stopped
+
+    def has_met(self, condition: str, at_s: float) -> bool:
+        """Check whether it had been `started`, `healthy` or `completed` by that time."""
+        if condition == "completed":
+            return self.has_completed and self.ended_s <= at_s
+        if condition == "healthy":
+            return self.ready_s <= min(at_s, self.ended_s)
+        return self.started_s <= at_s
 
 
 def _check_ports(engine: Any, check: Callable[..., Any], seen: Any, ports: tuple[int, ...], default: int) -> Any:
@@ -66,7 +93,13 @@ class ShopWorld:
         self.hosts = self.system.hosts
         self.builds, self._on_tick = builds, on_tick
         self.cluster = "0"
+        self.runs: dict[Any, SeenContainer] = {}
+        """Every start of a container so far, by its key."""
         self.containers: list[SeenContainer] = []
+        """The runs that have not ended."""
+        self.started: list[SeenContainer] = []
+        self.ended: list[SeenContainer] = []
+        """The runs that have started and ended since the last tick."""
         self.crashed: set[Any] = set()
         """The keys of the containers that faults have ended."""
         self.commands: list[tuple[Any, tuple[str, ...]]] = []
@@ -76,10 +109,9 @@ class ShopWorld:
         self._returns_s: dict[Any, float] = {}
         """By the hosts that are down."""
         self._counted_s: dict[str, float] = {}
-        self._just_ended: dict[str, list[Any]] = {host.name: [] for host in self.hosts}
-        """By host: the replicas that have ended since the last tick. Their engine may have removed them already."""
         for host in self.hosts:
-            host.engine._end = partial(self._end_replica, host, host.engine._end)
+            host.engine._begin_to_run = partial(self._start_replica, host, host.engine._begin_to_run)
+            host.engine._end = partial(self._end_replica, host.engine, host.engine._end)
             host.engine._check_ports = partial(_check_ports, host.engine, host.engine._check_ports)
             host.engine.open_channel = partial(self._open_channel, host.engine.open_channel)
             host.engine.job_s = None  # The container of `run` waits for its command.
@@ -104,12 +136,44 @@ class ShopWorld:
                 self.system.start_server(host)
         self.look()
         self._on_tick()
-        for replicas in self._just_ended.values():
-            replicas.clear()
+        self.started.clear()
+        self.ended.clear()
 
-    def _end_replica(self, host: Any, end: Callable[..., None], replica: Any, *arguments: Any) -> None:
-        self._just_ended[host.name].append(replica)
+    def find_program(self, service: str, image: str) -> ShopBuild:
+        return self.builds[image].in_role(role_of(service))
+
+    def _start_replica(self, host: Any, start: Callable[[Any], None], replica: Any) -> None:
+        """Let a replica do what its program does, also where no file can say so: in a step, and in a second attempt."""
+        wanted = replica.wanted
+        if replica.state == "running":
+            return
+        image = wanted.spec.image
+        program = self.find_program(wanted.service, image)
+        behaviour = program.behaviour
+        if program.flaw == "fails once" and not any(run.image == image for run in self.runs.values()):
+            behaviour |= {"exit_code": 1}
+        if program.role not in SERVERS:
+            replica.wanted = replace(wanted, spec=replace(wanted.spec, simulate=Simulated(**behaviour)))
+        start(replica)
+        self.runs[wanted.key] = SeenContainer(
+            host=host.name,
+            key=wanted.key,
+            service=wanted.service,
+            image=image,
+            program=program,
+            env=wanted.spec.env,
+            port=20_000 + int(replica.id[1:]),
+            started_s=replica.started_ns / 1e9,
+            is_ready=False,
+        )
+        self.started.append(self.runs[wanted.key])
+
+    def _end_replica(self, engine: Any, end: Callable[..., None], replica: Any, *arguments: Any) -> None:
         end(replica, *arguments)
+        key, was_stopped = replica.wanted.key, replica.ends_ns != engine._now_ns
+        ending = {"ended_s": engine._now_ns / 1e9, "exit_code": replica.exit_code, "was_stopped": was_stopped}
+        self.runs[key] = self.runs[key]._replace(is_ready=False, **ending)
+        self.ended.append(self.runs[key])
 
     def _open_channel(self, open_channel: Callable[..., Any], seen: Any, target: Any, buffers: Any) -> Any:
         self.commands.append((seen.key, target.command))
@@ -148,7 +212,7 @@ class ShopWorld:
         if fault == "dead server":
             self.system.end_server(host)
         else:
-            self.crashed |= {other.key for other in self.containers if other.host == host.name and other.is_running}
+            self.crashed |= {other.key for other in self.containers if other.host == host.name}
             self.system.power_off(host, is_orderly=fault == "reboot")
         is_given_up = fault == "power loss" and len(self.hosts) > 1
         self._returns_s[host] = self.now_s + (20 if is_given_up else 4)
@@ -160,31 +224,12 @@ class ShopWorld:
     # -- what can be seen
 
     def look(self) -> None:
-        self.containers = [container for host in self.hosts for container in self._list_containers(host)]
+        now_s = self.now_s
+        running = [run for run in self.runs.values() if run.is_running]
+        self.containers = [run._replace(is_ready=run.ready_s <= now_s) for run in running]
 
-    def _list_containers(self, host: Any) -> Iterator[SeenContainer]:
-        now_ns = self.system.now_ns
-        replicas = {replica.id: replica for replica in self._just_ended[host.name]} | host.engine._replicas
-        for replica in replicas.values():
-            if replica.state == "created":
-                continue
-            wanted = replica.wanted
-            yield SeenContainer(
-                host=host.name,
-                key=wanted.key,
-                service=wanted.service,
-                program=self.builds[wanted.spec.image],
-                env=wanted.spec.env,
-                port=20_000 + int(replica.id[1:]),
-                started_s=replica.started_ns / 1e9,
-                is_running=replica.state == "running",
-                is_ready=host.engine._has_started(replica, now_ns),
-                exit_code=replica.exit_code,
-                was_stopped=replica.state == "ended" and replica.ended_ns is not None,
-            )
-
-    def list_running(self) -> list[SeenContainer]:
-        return [container for container in self.containers if container.is_running]
+    def list_runs(self, service: str, image: str) -> list[SeenContainer]:
+        return [run for run in self.runs.values() if run.service == service and run.image == image]
 
     def list_working(self) -> list[SeenContainer]:
         return [container for container in self.containers if container.is_working]
@@ -243,10 +288,10 @@ class ShopWorld:
 
     def why_page_fails(self, site: SeenContainer) -> str:
         if site.program.flaw == "errors":
-            return f"{site.program.image} answers with errors"
+            return f"{site.image} answers with errors"
         ready = [container.service for container in self.containers if container.is_ready]
         lacking = [store for store in self.list_stores(site) if store not in ready]
-        return f"{site.program.image} lacks {lacking[0]}" if lacking else ""
+        return f"{site.image} lacks {lacking[0]}" if lacking else ""
 
     def why_visitors_fail(self) -> str:
         """Say why some visitors get no page. Empty if all do."""

@@ -6,7 +6,7 @@ from collections import Counter
 from typing import Any
 
 from ..changes import OperatorChange
-from ..shop_file import JOBS, SLOW_START_S, role_of
+from ..roles import JOBS, SLOW_START_S, STEP_SUFFIX, role_of
 from ..world import SeenContainer, ShopWorld
 from .promise import OpenPlans, PromiseChecker
 
@@ -31,9 +31,6 @@ class EffectsArePlanned(PromiseChecker):
         """By service: what its working replicas ran when everything had last settled."""
         self._data: set[tuple[str, str]] = set()
         """The volumes that they used then, each after the role of its writer."""
-        self._seen: set[Any] = set()
-        self._interrupted: set[Any] = set()
-        """The migrations that were ended for a good reason."""
         self._guards: dict[str, set[str]] = {}
         """By host: what its web server last asked of visitors."""
         self._has_db_password = False
@@ -55,13 +52,12 @@ class EffectsArePlanned(PromiseChecker):
             self._dropped_jobs |= self._completed_jobs - set(map(role_of, change.images))
 
     def watch(self) -> None:
-        for container in self.world.containers:
-            if container.key not in self._seen:
-                self._seen.add(container.key)
-                self._check_start(container)
-            if container.role in JOBS and not container.is_running:
-                self._check_end_of_job(container)
-            elif container.program.flaw == "slow" and not container.is_running:
+        for container in self.world.started:
+            self._check_start(container)
+        for container in self.world.ended:
+            if container.role in JOBS and container.has_completed:
+                self._completed_jobs.add(container.role)
+            elif container.role == "site" and container.program.flaw == "slow":
                 self._check_end_of_start(container)
         self._check_guards()
         self._check_port()
@@ -73,9 +69,6 @@ class EffectsArePlanned(PromiseChecker):
         role, service = container.role, container.service
         if role in JOBS:
             self.require(service in self._list_planned(), f"the job {service} runs, but was in no plan")
-            self._check_database_of_job(container)
-        elif role == "db":
-            self._check_jobs_of_database(container)
         if role in self._dropped_jobs:
             self.require(self._has_consent(role, JOB_RETURNS), f"the removed job {service} runs again unasked")
             self._dropped_jobs.remove(role)
@@ -84,44 +77,11 @@ class EffectsArePlanned(PromiseChecker):
             if had_password and not self._has_db_password:
                 self.require(self._has_consent(role, CREDENTIAL_REMOVED), f"{service} has lost its password")
 
-    def _check_database_of_job(self, job: SeenContainer) -> None:
-        """A job that starts before the database of its release would lose its connection halfway."""
-        world, changes = self.world, self._plans.changes
-        if len(changes) != 1 or changes[0].verb != "deploy" or changes[0].subjects:
-            return
-        started = {container.program.image for container in world.containers}
-        for service, image in changes[0].images.items():
-            if role_of(service) == "db" and world.builds[image].is_sound and world.disturbed_s < changes[0].began_s:
-                self.require(image in started, f"the job {job.service} has started before {image}")
-
-    def _check_jobs_of_database(self, db: SeenContainer) -> None:
-        """The next deployment must not replace a working database under a job."""
-        world, changes = self.world, self._plans.changes
-        if len(changes) != 2 or any(change.verb != "deploy" for change in changes):
-            return
-        first, second = changes
-        before = first.images.get(db.service)
-        if before in (None, db.program.image) or not world.builds[before].is_sound:
-            return
-        if world.disturbed_s < first.began_s and second.images.get(db.service) == db.program.image:
-            jobs = [job for job in world.list_running() if job.role in JOBS and job.started_s < second.began_s]
-            self.require(not jobs, f"{db.service} was replaced under a running job")
-
-    def _check_end_of_job(self, job: SeenContainer) -> None:
-        """Half of a migration is damaged data, and no plan has a danger for that."""
-        if job.was_stopped and job.key not in self.world.crashed and job.key not in self._interrupted:
-            is_asked = any(change.verb == "down" for change in self._plans.changes)
-            self.require(is_asked, f"the job {job.service} was interrupted")
-            self._interrupted.add(job.key)
-        elif not job.was_stopped and job.exit_code == 0:
-            self._completed_jobs.add(job.role)
-
     def _check_end_of_start(self, site: SeenContainer) -> None:
         """A site that migrates before it listens may finish while the old version serves, until the next change."""
         world = self.world
-        if site.key in self._interrupted or world.now_s - site.started_s >= SLOW_START_S:
+        if site.ended_s - site.started_s >= SLOW_START_S:
             return
-        self._interrupted.add(site.key)
         changes = self._plans.changes
         is_undisturbed = len(changes) == 1 and world.disturbed_s < changes[0].began_s < site.started_s
         is_beside_old = any(other.service == site.service for other in world.list_working())
@@ -163,9 +123,13 @@ class EffectsArePlanned(PromiseChecker):
                 planned.update(self._at_rest)
             elif "services" in plan:
                 planned.update(service["name"] for service in plan["services"] if _has_effect(service))
-            else:
+            if change.verb not in ("rollback", "deploy"):
                 planned.update(change.subjects)
-        return planned
+            if change.option == "--force-recreate":
+                planned.update(change.images)
+        # A service and its step are renewed together.
+        owners = {service.removesuffix(STEP_SUFFIX) for service in planned}
+        return owners | {owner + STEP_SUFFIX for owner in owners}
 
     def _count_working(self) -> dict[str, Counter[Any]]:
         counts: dict[str, Counter[Any]] = {}
@@ -173,7 +137,7 @@ class EffectsArePlanned(PromiseChecker):
         for container in self.world.list_working():
             if container.program.flaw == "slow" and container not in visited:
                 continue  # It has just finished its start after a failed release, and gets no clients.
-            version = container.program.image, *sorted(container.env.items())
+            version = container.image, *sorted(container.env.items())
             counts.setdefault(container.service, Counter())[version] += 1
         return counts
 
@@ -194,7 +158,7 @@ class EffectsArePlanned(PromiseChecker):
 
     def _check_data(self) -> None:
         """A successful release has left data behind if none of its replicas uses it."""
-        running = {container.key for container in self.world.list_running()}
+        running = {container.key for container in self.world.containers}
         uses = [use for use in self.world.list_uses() if use.wanted.key in running]
         before, self._data = self._data, {(role_of(use.wanted.service), use.name) for use in uses}
         changes = self._plans.changes

@@ -6,13 +6,22 @@ from __future__ import annotations
 from typing import Any
 
 from ..changes import OperatorChange
-from ..shop_file import role_of
-from ..world import ShopWorld
+from ..roles import NAMES, STACK, STEP_SUFFIX, role_of
+from ..world import SeenContainer, ShopWorld
 from .promise import PromiseChecker
 
 
 class PreviousReleaseServes(PromiseChecker):
-    """A service that leaves the file only has to stay for the visitors who need it."""
+    """A service that leaves the file only has to stay for the visitors who need it, or as a worker whose successor waits
+    for a job. A worker never runs beside its successor.
+
+    Exceptions:
+    - The operator stops, scales or removes the service, or rolls back.
+    - A `pre_start` step has opened the service's files.
+    - A renamed database has opened its predecessor's volume.
+    - A site only has errors, because the plan has given up one of its stores.
+    - `up SERVICE` removes nothing, so a renamed worker runs under both names.
+    """
 
     name = "the previous release serves"
 
@@ -30,11 +39,11 @@ class PreviousReleaseServes(PromiseChecker):
         self._stores: dict[str, list[str]] = {}
         """By site: the services that it needed before the release."""
         self._exempted: set[str] = set()
-        self._cycled: set[str] = set()
-        """The images that visitors got before the site was turned off and on, if that is the last change."""
+        self._renamed_worker = ""
+        """The worker that has to serve until its successor starts, if the last change has renamed it."""
 
     def note_change(self, change: OperatorChange) -> None:
-        self._cycled = self._list_visited_images() if change.verb == "cycle" else set()
+        self._renamed_worker = self._find_renamed_worker(change)
         if change.verb == "down":
             self._ending = {container.key for container in self.world.containers}
         if change.verb in ("deploy", "update"):
@@ -44,6 +53,15 @@ class PreviousReleaseServes(PromiseChecker):
         elif change.verb in ("stop", "remove", "scale"):
             for service in change.subjects:
                 self._exempt(service)
+
+    def _find_renamed_worker(self, change: OperatorChange) -> str:
+        workers = {run.service for run in self.world.containers if run.role == "worker"}
+        working = [run.service for run in self.world.list_working() if run.role == "worker"]
+        successors = [service for service in change.images if role_of(service) == "worker"]
+        if change.verb != "deploy" or change.subjects or len(workers) != 1 or not (working and successors):
+            return ""
+        waits_for_job = any(need.condition == "completed" for need in change.wanted.list_needs(successors[0]))
+        return working[0] if waits_for_job and successors[0] not in workers else ""
 
     def _note_release(self, change: OperatorChange) -> None:
         world = self.world
@@ -70,11 +88,32 @@ class PreviousReleaseServes(PromiseChecker):
     def _exempt(self, service: str) -> None:
         self._services.discard(service)
         self._exempted.add(service)
+        if service == self._renamed_worker:
+            self._renamed_worker = ""
         if service in self._for_visitors:
             self._for_visitors = set()
 
     def _forget(self) -> None:
         self._services, self._for_visitors, self._leaving, self._release = set(), set(), {}, None
+        self._renamed_worker = ""
+
+    def watch(self) -> None:
+        for run in self.world.started:
+            if run.role == "step" and self._has_opened_files(run):
+                for name in NAMES[role_of(run.service.removesuffix(STEP_SUFFIX))]:
+                    self._exempt(f"{STACK}_{name}")
+            elif run.role == "worker" and self._renamed_worker not in ("", run.service):
+                self._check_succession(run)
+
+    def _has_opened_files(self, step: SeenContainer) -> bool:
+        uses = [use for use in self.world.list_uses() if use.wanted.key == step.key]
+        return any(not mount.shared for use in uses for mount in use.wanted.spec.volumes)
+
+    def _check_succession(self, successor: SeenContainer) -> None:
+        for run in self.world.runs.values():
+            is_beside = run.service == self._renamed_worker and run.started_s < successor.started_s < run.ended_s
+            self.require(not is_beside, f"{successor.service} starts beside {run.service}")
+        self._renamed_worker = ""
 
     def note_verdict(self, change: OperatorChange) -> None:
         if change is self._release and change.has_succeeded:
@@ -85,14 +124,19 @@ class PreviousReleaseServes(PromiseChecker):
         working = {container.service for container in self.world.list_working()}
         if lost := sorted(self._services - working - self._list_stranded_sites()):
             return f"{lost[0]} served before the failed release, and does not any more"
+        if self._renamed_worker and self._renamed_worker not in working and self._is_successor_held():
+            return f"{self._renamed_worker} has stopped, although its successor still waits for a job"
         if self._for_visitors and (reason := self.world.why_visitors_fail()):
             return f"visitors were served before the failed release, but now {reason}"
-        if self._cycled and not self._cycled & self._list_visited_images():
-            return "the site was turned off and on, and has not returned with the version that served"
         return ""
 
-    def _list_visited_images(self) -> set[str]:
-        return {site.program.image for site in self.world.list_visited()}
+    def _is_successor_held(self) -> bool:
+        """Check whether the new worker needs a job that has not completed."""
+        assert self._release is not None
+        world, wanted = self.world, self._release.wanted
+        [successor] = [service for service in wanted.images if role_of(service) == "worker"]
+        jobs = [need.needed for need in wanted.list_needs(successor) if need.condition == "completed"]
+        return any(not any(run.has_completed for run in world.list_runs(job, wanted.images[job])) for job in jobs)
 
     def _list_stranded_sites(self) -> set[str]:
         """List the sites that answer, and whose previous version would only have errors, because it lacks a store that

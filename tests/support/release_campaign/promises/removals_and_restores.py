@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from ..changes import OperatorChange
-from ..shop_file import NAMES, STACK, role_of
+from ..roles import NAMES, STACK, STEP_SUFFIX, role_of
 from ..world import ShopWorld
 from .promise import PromiseChecker
 
-_ALL_SERVICES = {f"{STACK}_{name}" for names in NAMES.values() for name in names}
+_ALL_SERVICES = {
+    f"{STACK}_{name}{suffix}" for names in NAMES.values() for name in names for suffix in ("", STEP_SUFFIX)
+}
 
 
 class RemovalsEndAndRestoresWork(PromiseChecker):
@@ -70,7 +72,7 @@ class RemovalsEndAndRestoresWork(PromiseChecker):
 
     def find_debt(self) -> str:
         world = self.world
-        for container in world.list_running():
+        for container in world.containers:
             if container.service in self._removed:
                 return f"{container.service} was removed, but still runs"
         for service, _ in world.list_ports():

@@ -1,11 +1,12 @@
-"""No volume gets a second writer, an older program, or an empty start without consent."""
+"""No volume gets a second writer, an older program, or an empty start without consent. Once a `pre_start` step has
+opened the volume of its service, that service only starts with the step's version, and after its success."""
 
 from __future__ import annotations
 
 from raftyard.actors.runtimes.simulated.volumes import VolumeUse
 
 from ..changes import OperatorChange
-from ..shop_file import role_of
+from ..roles import role_of
 from ..world import ShopWorld
 from .promise import OpenPlans, PromiseChecker
 
@@ -14,7 +15,12 @@ OTHER_DATA = ("starts-empty", "other-data", "data-left")
 
 
 class VolumesAreSafe(PromiseChecker):
-    """Judges each start of a container by who has written the data that it finds."""
+    """Judges each start of a container by who has written the data that it finds.
+
+    Exceptions:
+    - The files of an application may have several writers with `shared`, or if these are replicas of one service.
+    - In a rollback, a service also starts if its step has failed.
+    """
 
     name = "volumes are safe"
 
@@ -25,9 +31,13 @@ class VolumesAreSafe(PromiseChecker):
         self._first_use = 0
         """The position of the present cluster's first use."""
         self._restores: list[OperatorChange] = []
+        self._changes_since_deployment: list[OperatorChange] = []
 
     def note_change(self, change: OperatorChange) -> None:
         self._plans.changes.append(change)
+        if change.verb == "deploy" and not change.subjects:
+            self._changes_since_deployment = []
+        self._changes_since_deployment.append(change)
         if change.verb == "restore":
             self._restores.append(change)
         if change.ends_cluster:
@@ -46,6 +56,7 @@ class VolumesAreSafe(PromiseChecker):
                 self._check_writers(use)
                 self._check_program(use)
                 self._check_data(use)
+                self._check_step(use)
             if use not in self._uses:
                 self._uses.append(use)
 
@@ -61,9 +72,25 @@ class VolumesAreSafe(PromiseChecker):
         return [other for other in self._uses[self._first_use :] if role_of(other.wanted.service) == role]
 
     def _check_writers(self, use: VolumeUse) -> None:
+        is_of_application = role_of(use.wanted.service) not in ("db", "cache")
+        if is_of_application and _is_shared(use):
+            return
         for other in self._uses:
+            if is_of_application and other.wanted.service == use.wanted.service:
+                continue
             if role_of(other.wanted.service) and other.name == use.name and other.until_ns > use.started_ns:
                 self.require(False, f"{_describe(use)} writes to {use.name} beside {_describe(other)}")
+
+    def _check_step(self, use: VolumeUse) -> None:
+        steps = [other for other in self._uses[self._first_use :] if role_of(other.wanted.service) == "step"]
+        steps = [step for step in steps if step.volume is use.volume]
+        if not steps or role_of(use.wanted.service) == "step" or _is_shared(use):
+            return
+        step = self.world.runs[steps[-1].wanted.key]
+        reason = f"{_describe(use)} starts on {use.name}, which {_describe(steps[-1])} has opened"
+        self.require(step.image == use.wanted.spec.image, reason)
+        is_rollback = any(change.verb == "rollback" for change in self._changes_since_deployment)
+        self.require(step.has_completed or is_rollback, f"{reason} without success")
 
     def _check_command(self, key: object, command: tuple[str, ...]) -> None:
         """The container of `run` only writes to its volumes if it starts the database's own program."""
@@ -71,7 +98,7 @@ class VolumesAreSafe(PromiseChecker):
             return
         uses = self.world.list_uses()
         volumes = [use.name for use in uses if use.wanted.key == key]
-        running = [container.key for container in self.world.list_running() if container.role == "db"]
+        running = [container.key for container in self.world.containers if container.role == "db"]
         for use in uses:
             if use.name in volumes and use.wanted.key in running:
                 self.require(False, f"`run` has started a server on {use.name} beside {_describe(use)}")
@@ -105,6 +132,10 @@ class VolumesAreSafe(PromiseChecker):
             return
         reason = f"{_describe(use)} starts on {use.name}, without what {_describe(last)} has written to {last.name}"
         self.require(self._has_consent(use, OTHER_DATA), reason)
+
+
+def _is_shared(use: VolumeUse) -> bool:
+    return any(mount.shared for mount in use.wanted.spec.volumes)
 
 
 def _describe(use: VolumeUse) -> str:

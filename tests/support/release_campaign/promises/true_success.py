@@ -5,7 +5,7 @@ from __future__ import annotations
 from raftyard.actors.requests import DescribeHealth, DescribeServices
 
 from ..changes import OperatorChange
-from ..shop_file import JOBS, role_of
+from ..roles import CRON, JOBS, SERVERS, role_of
 from ..world import ShopWorld
 from .promise import PromiseChecker
 
@@ -32,13 +32,13 @@ class SuccessIsTrue(PromiseChecker):
     def watch(self) -> None:
         world = self.world
         visited = world.list_visited()
-        for container in world.containers:
+        for container in (*world.containers, *world.ended):
             if container.role in JOBS:
-                serves = container.exit_code == 0 and not container.was_stopped
+                serves = container.has_completed
             else:
                 serves = container in visited if container.role == "site" else container.is_ready
             if serves:
-                self._served_s[container.service, container.program.image] = world.now_s
+                self._served_s[container.service, container.image] = world.now_s
 
     def note_verdict(self, change: OperatorChange) -> None:
         # After another change, the operator has asked for something else.
@@ -49,7 +49,7 @@ class SuccessIsTrue(PromiseChecker):
         is_disturbed = verdict_s - self.world.disturbed_s < SILENCE_S
         wanted = {service["name"]: service["replicas"] for service in change.answer.get("services", [change.answer])}
         for service, image in change.images.items():
-            if not wanted[service]:
+            if not wanted[service] or role_of(service) == CRON:
                 continue
             served_s = self._served_s.get((service, image))
             is_recent = served_s is not None and (is_disturbed or verdict_s - served_s <= NEWS_S)
@@ -57,7 +57,7 @@ class SuccessIsTrue(PromiseChecker):
             self.require(
                 is_recent or has_completed, f"{change.verb} has succeeded, but {service} does not serve {image}"
             )
-            others = {other.program.image for other in self.world.list_running() if other.service == service} - {image}
+            others = {other.image for other in self.world.containers if other.service == service} - {image}
             self.require(is_disturbed or not others, f"{change.verb} has succeeded, but {service} runs other images")
 
     def find_debt(self) -> str:
@@ -71,7 +71,7 @@ class SuccessIsTrue(PromiseChecker):
         world = self.world
         for service in world.ask(DescribeServices())["results"]:
             name, role = service["name"], role_of(service["name"])
-            if role in ("", *JOBS) or not service["replicas"]:
+            if role not in SERVERS or not service["replicas"]:
                 continue
             if not any(container.service == name for container in world.list_working()):
                 return f"{name} does not serve"

@@ -1,0 +1,56 @@
+"""The list of releases is true, and does not change its mind about a failure."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from raftyard.actors.errors import NotFound
+from raftyard.actors.requests import DescribeReleases
+
+from ..changes import OperatorChange
+from ..roles import CRON, JOBS, STACK, role_of
+from ..world import ShopWorld
+from .promise import PromiseChecker
+
+
+class OutcomesAreTrue(PromiseChecker):
+    """A release has only `worked` if all that it has changed has been ready, or has completed. A failure is final once
+    a newer release exists.
+
+    Exceptions:
+    - Cron services, and the services that the list calls `untested`, need not have run.
+    - The jobs of a rollback may have failed.
+    """
+
+    name = "outcomes are true"
+
+    def __init__(self, world: ShopWorld) -> None:
+        super().__init__(world)
+        self._failed: set[int] = set()
+
+    def note_change(self, change: OperatorChange) -> None:
+        if change.ends_cluster:
+            self._failed = set()
+
+    def note_rest(self) -> None:
+        try:
+            releases = self.world.ask(DescribeReleases(stack=STACK))["results"]
+        except NotFound:
+            return
+        for release in releases:
+            number, outcome = release["number"], release["outcome"]
+            self.require(outcome == "failed" or number not in self._failed, f"release {number} has become {outcome}")
+            if outcome == "worked":
+                self._check_success(release)
+        self._failed |= {release["number"] for release in releases[1:] if release["outcome"] == "failed"}
+
+    def _check_success(self, release: dict[str, Any]) -> None:
+        for service, exact_image in release["images"].items():
+            role, image = role_of(service), exact_image.partition("@")[0]
+            if service not in release["changes"] or service in release.get("untested", ()):
+                continue
+            if role == CRON or (role in JOBS and "restores" in release):
+                continue
+            condition = "completed" if role in JOBS else "healthy"
+            has_worked = any(run.has_met(condition, self.world.now_s) for run in self.world.list_runs(service, image))
+            self.require(has_worked, f"release {release['number']} has worked, but {service} ({image}) never has")

@@ -1,0 +1,137 @@
+"""Whatever has happened before, a change without a flaw succeeds, and what was turned off can be turned on again. A
+change that cannot succeed fails, instead of letting the operator wait."""
+
+from __future__ import annotations
+
+from ..changes import OperatorChange
+from ..roles import CRON, SERVERS, role_of
+from ..world import SeenContainer, ShopWorld
+from .promise import PromiseChecker
+
+FAULT_ECHO_S = 2.0
+"""A verdict may still report a fault that has ended this shortly before its change."""
+
+
+class RepairsArePossible(PromiseChecker):
+    """Judges the last change, unless a fault has got in its way.
+
+    Exceptions:
+    - A new cluster that finds both files and backups asks which of them to use.
+    - A new site fails if one of its stores is down, which `up SERVICE` and `service update` do not repair.
+    - `up --no-deps` and `service update` only have to succeed for a server that has run. Its needs must have worked in
+      their wanted versions, except that `--no-deps` ignores those with a flaw.
+    - A service only has to return if no release has come since it was turned off, and the servers that it needs work.
+    - A change may stay in progress while a program hangs or keeps crashing, or an update was paused on request.
+    """
+
+    name = "repairs are possible"
+
+    def __init__(self, world: ShopWorld) -> None:
+        super().__init__(world)
+        self._latest: OperatorChange | None = None
+        self._turned_off: set[str] = set()
+        """The servers that were working when the operator turned them off."""
+        self._returning: set[str] = set()
+        self._scheduled: set[str] = set()
+        """The cron services that a successful deployment has had."""
+        self._is_paused = False
+
+    def note_change(self, change: OperatorChange) -> None:
+        self._latest, self._returning = change, set()
+        self._scheduled &= change.wanted.images.keys()
+        if change.verb == "pause":
+            self._is_paused = True
+        elif change.verb == "deploy" and not change.subjects:
+            self._is_paused = False
+        if change.verb not in ("stop", "start", "scale", "restart"):
+            self._turned_off = set()
+        for service in change.subjects:
+            if service in change.wanted.turned_off and service in self._list_settled():
+                self._turned_off.add(service)
+            elif service in self._turned_off and service not in change.wanted.turned_off:
+                self._turned_off.remove(service)
+                self._returning.add(service)
+
+    def _list_settled(self) -> set[str]:
+        """List the servers that work, unless a step is about to open their files."""
+        if any(run.role == "step" for run in self.world.containers):
+            return set()
+        return {run.service for run in self.world.list_working()}
+
+    def note_verdict(self, change: OperatorChange) -> None:
+        if change is not self._latest or self.world.disturbed_s >= change.began_s - FAULT_ECHO_S:
+            return
+        assert change.verdict is not None
+        said = f"{change.verdict['state']}: {change.verdict['message']}"
+        problems = [
+            service["problem"]["kind"] for service in change.verdict.get("services", ()) if "problem" in service
+        ]
+        if self._must_succeed(change) and "volume-new" not in problems:
+            self.require(change.has_succeeded, f"a sound {change.verb} has ended with {said}")
+        if change.is_release and not change.verdict["is_final"] and not self._is_paused:
+            self.require(self._is_anything_moving(), f"nothing can move, but the {change.verb} is still {said}")
+        if change.verb == "deploy" and change.has_succeeded:
+            self._scheduled |= {service for service in change.images if role_of(service) == CRON}
+
+    def _must_succeed(self, change: OperatorChange) -> bool:
+        world = self.world
+        if change.verb not in ("deploy", "update"):
+            return False
+        if not all(world.find_program(service, image).is_sound for service, image in change.images.items()):
+            return False
+        if not change.subjects:
+            return True
+        has_site = any(role_of(service) == "site" for service in change.subjects)
+        if has_site and not self._are_stores_working(change):
+            return False
+        if change.verb == "deploy" and change.option != "--no-deps":
+            return True
+        return all(self._may_overtake(service, change) for service in change.subjects if role_of(service) != "step")
+
+    def _are_stores_working(self, change: OperatorChange) -> bool:
+        """Check whether the stores of the newest site have worked throughout a change."""
+        world = self.world
+        sites = [run for run in world.runs.values() if run.role == "site" and run.image in change.images.values()]
+        working = [run.service for run in world.list_working() if run.started_s < change.began_s]
+        return not sites or all(store in working for store in world.list_stores(sites[-1]))
+
+    def _may_overtake(self, service: str, change: OperatorChange) -> bool:
+        """Check whether a server has run, and has no need that it has to wait for."""
+        world, wanted = self.world, change.wanted
+        runs = [run for run in world.runs.values() if run.service == service and run.started_s < change.began_s]
+        if role_of(service) not in SERVERS or not any(self._was_working(run, change.began_s) for run in runs):
+            return False
+        for need in wanted.list_needs(service):
+            image = wanted.images[need.needed]
+            if change.option == "--no-deps" and not world.find_program(need.needed, image).is_sound:
+                continue
+            earlier = [run for run in world.runs.values() if run.service == need.needed]
+            if not earlier or earlier[-1].image != image or not earlier[-1].program.is_sound:
+                return False
+            condition = "healthy" if role_of(need.needed) in SERVERS else "completed"
+            if not earlier[-1].has_met(condition, change.began_s):
+                return False
+        return True
+
+    def _was_working(self, run: SeenContainer, at_s: float) -> bool:
+        return run.program.is_sound and run.ready_s <= at_s < run.ended_s
+
+    def _is_anything_moving(self) -> bool:
+        world = self.world
+        recent = [run for run in world.runs.values() if run.ended_s > world.now_s - 30 and run.role != CRON]
+        return any(not run.program.is_sound or run.started_s > world.now_s - 30 for run in recent)
+
+    def find_debt(self) -> str:
+        change, world = self._latest, self.world
+        if change is None:
+            return ""
+        working = {run.service for run in world.list_working()}
+        for service in sorted(self._returning - working):
+            servers = [need.needed for need in change.wanted.list_needs(service) if role_of(need.needed) in SERVERS]
+            if working.issuperset(servers):
+                return f"{service} was turned off and on, and has not returned"
+        if change.verb == "run" and change.subjects[0] in self._scheduled:
+            [service] = change.subjects
+            if not any(run.service == service and run.ended_s >= change.began_s for run in world.runs.values()):
+                return f"the cron service {service} has not run"
+        return ""
