@@ -54,7 +54,7 @@ class OperatorChange:
     schemas: dict[str, dict[str, int]] = field(default_factory=dict)
     """By the images of a deployment: the schema that the file promises their programs."""
     option: str = ""
-    """`--no-deps` or `--force-recreate`."""
+    """`--no-deps` or `--force-recreate`, or `stack` if `start` or `restart` has got the name of the stack."""
     is_confirmed: bool = False
     """Whether the operator has accepted the risks of a rollback."""
     ends_cluster: bool = False

@@ -236,6 +236,7 @@ class OperatorPlayer:
     def _run_command(self, verb: str, target: str) -> None:
         name = STACK if target == "stack" else self._find_service(target)
         change, before = OperatorChange(verb, self.world.now_s), self.world.containers
+        change.option = "stack" if target == "stack" else ""
         if changed := ShopCommandLine(self.world).run_command(verb, name):
             change.subjects = tuple([service["name"] for service in changed])
             change.answer = {"services": changed, "log_index": changed[-1].get("log_index", 0)}

@@ -16,6 +16,7 @@ class RepairsArePossible(PromiseChecker):
     """Judges the last change, unless a fault has got in its way.
 
     Exceptions:
+    - The first failure of a changed job fails its update, even if its policy retries it.
     - A new cluster that finds both files and backups asks which of them to use.
     - A new site fails if one of its stores is down, which `up SERVICE` and `service update` do not repair.
     - `up --no-deps` and `service update` only have to succeed for a server that has run. Its needs must have worked in
@@ -79,6 +80,8 @@ class RepairsArePossible(PromiseChecker):
             return False
         if not all(world.find_program(service, image).is_sound for service, image in change.images.items()):
             return False
+        if self._is_job_retried(change):
+            return False
         if not change.subjects:
             return True
         has_site = any(role_of(service) == "site" for service in change.subjects)
@@ -87,6 +90,12 @@ class RepairsArePossible(PromiseChecker):
         if change.verb == "deploy" and change.option != "--no-deps":
             return True
         return all(self._may_overtake(service, change) for service in change.subjects if role_of(service) != "step")
+
+    def _is_job_retried(self, change: OperatorChange) -> bool:
+        """Check whether a job that had another image before has had its one failure during a change."""
+        runs = self.world.runs.values()
+        failed = [run for run in runs if run.program.flaw == "fails once" and run.exit_code and run.ended_s > change.began_s]
+        return any(other.service == run.service and other.image != run.image for run in failed for other in runs)
 
     def _are_stores_working(self, change: OperatorChange) -> bool:
         """Check whether the stores of the newest site have worked throughout a change."""

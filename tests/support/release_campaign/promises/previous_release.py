@@ -12,8 +12,8 @@ from .promise import PromiseChecker
 
 
 class PreviousReleaseServes(PromiseChecker):
-    """A service that leaves the file only has to stay for the visitors who need it, or as a worker whose successor waits
-    for a job. A worker never runs beside its successor.
+    """A service that leaves the file only has to stay for the visitors who need it, or as a worker whose successor
+    waits for a job. A worker never runs beside its successor.
 
     Exceptions:
     - The operator stops, scales or removes the service, or rolls back.

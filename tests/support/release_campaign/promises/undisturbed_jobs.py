@@ -18,7 +18,7 @@ class JobsAreUndisturbed(PromiseChecker):
     """Judges each end of a container that neither its program nor a fault has caused.
 
     Exceptions:
-    - The operator ends it: with `stop`, `down`, `remove`, `scale` or a restore, or for a job, with `restart`.
+    - The operator ends it: with `stop`, `down`, `remove`, `scale` or a restore, or with a `restart` that names the job.
     - Another replica of the server is ready, and takes over.
     - The server has a flaw, so that the job may be waiting for its repair.
     - A host has failed while the job ran.
@@ -48,7 +48,7 @@ class JobsAreUndisturbed(PromiseChecker):
     def _list_ended(self, change: OperatorChange) -> list[str]:
         if change.verb == "down":
             return [service for _, wanted in self._wanted for service in wanted.images]
-        if change.verb == "restart":
+        if change.verb == "restart" and change.option != "stack":
             return [service for service in change.subjects if role_of(service) in JOBS]
         if change.verb == "remove":
             return [*change.subjects, change.subjects[0] + STEP_SUFFIX]
