@@ -1,4 +1,5 @@
-"""Deliberate bugs for the campaign that plays an operator: some for each checker, and fixes that are taken back.
+"""Deliberate bugs for the campaign that plays an operator: some for each checker and for each rule of admission, and
+fixes that are taken back.
 
 The campaign is not told how to find them. The seeds that are named only come first, because they are known to."""
 
@@ -7,12 +8,17 @@ from functools import partial
 from noticing import Mutant, Simulation
 from release_campaign.history import draw_history
 from release_campaign.player import CHECKERS as ALL_CHECKERS
+from release_campaign.promises.listed_outcomes import OutcomesAreTrue
+from release_campaign.promises.ordered_versions import VersionsWaitForTheirNeeds
 from release_campaign.promises.planned_effects import EffectsArePlanned
+from release_campaign.promises.possible_repairs import RepairsArePossible
 from release_campaign.promises.previous_release import PreviousReleaseServes
 from release_campaign.promises.promise import PromiseChecker
 from release_campaign.promises.removals_and_restores import RemovalsEndAndRestoresWork
 from release_campaign.promises.safe_volumes import VolumesAreSafe
+from release_campaign.promises.schema import CodeHasItsSchema
 from release_campaign.promises.true_success import SuccessIsTrue
+from release_campaign.promises.undisturbed_jobs import JobsAreUndisturbed
 from release_campaign.search import play_history
 
 
@@ -62,6 +68,30 @@ CHECKERS: dict[str, Mutant] = {
     "restores another backup than the chosen one": (
         "restore_volume", "record.find(command.snapshot)", 'record.find("")', found_by(RemovalsEndAndRestoresWork, 60),
     ),
+    "lists a failed release as worked once a later one has repaired it": (
+        "_judge_versions", '"failed" if is_cleared else', '"worked" if is_cleared else', found_by(OutcomesAreTrue, 1),
+    ),
+}  # fmt: skip
+
+ADMISSION: dict[str, Mutant] = {
+    "rule 1: only waits for direct dependencies": (
+        "list_needs", "elif other is not None:", "elif False:", found_by(VersionsWaitForTheirNeeds, 1),
+    ),
+    "rule 1: ends the wait for a job that has failed": (
+        "is_forgiven", "return is_repair and search_halt", "return search_halt", found_by(CodeHasItsSchema, 1),
+    ),
+    "rule 2: replaces a server under a running job": (
+        "_would_disturb", "return is_used_by(tables, service, job)", "return False", found_by(JobsAreUndisturbed, 1),
+    ),
+    "rule 3: starts the previous version on files that a step has opened": (
+        "withdraw_from_owner", "if owner is None or", "if True or", found_by(VolumesAreSafe, 1),
+    ),
+    "rule 4: starts what was waiting for a service that is rolled back": (
+        "_is_waiting_for", "if service is rejected or", "if True or", found_by(VersionsWaitForTheirNeeds, 1),
+    ),
+    "lets `up --no-deps` wait for a job that has failed": (
+        "is_forgiven", "if wait.service in service.left_out:", "if False:", found_by(RepairsArePossible, 1),
+    ),
 }  # fmt: skip
 
 REVERTED_FIXES: dict[str, Mutant] = {
@@ -72,11 +102,8 @@ REVERTED_FIXES: dict[str, Mutant] = {
     "leaves the site down when it crashes after a failed migration": (
         "is_decided_here", "if service.update is None or", "if True or", found_in(640),
     ),
-    "completes a held update while its service has no replicas": (
-        "_still_needs_jobs", "if tables.rules <", "if True or tables.rules <", found_in(29, 35),
-    ),
     "keeps a stopped site waiting for the migration that has failed": (
-        "_starts_as_before", "if service.update is None or", "if True or", found_in(29, 35, 55, 94, 123),
+        "_starts_despite", 'if wait.condition != "completed":', "if True:", found_in(1),
     ),
     "removes what the old version needs before the release has worked": (
         "choose_leavers", "if not omitted:", "if True:", found_in(965),
@@ -92,12 +119,6 @@ REVERTED_FIXES: dict[str, Mutant] = {
     ),
     "interrupts a running job for the next release": (
         "select_runs", "if not runs_once(job) or", "if True or", found_in(23),
-    ),
-    "starts a migration while its database is being replaced": (
-        "_list_replaced_dependencies", "if tables.rules <", "if True or tables.rules <", found_in(64),
-    ),
-    "replaces a database under a job that has not changed": (
-        "_is_about_to_change", "if service.spec.is_job or", "if True or", found_in(35),
     ),
     "lets a plain rollback switch to stale data unasked": (
         "needs_confirm", "if not proposal.is_rollback:", 'if proposal.action != "numbered-rollback":', found_in(188),

@@ -10,7 +10,7 @@ from compose_mutants import KEPT_CONTAINERS
 from copy_mutants import COPIES
 from noticing import Check, Mutant, Simulation, name_of, notice
 from notification_mutants import NOTIFICATIONS
-from operator_mutants import CHECKERS, REVERTED_FIXES
+from operator_mutants import ADMISSION, CHECKERS, REVERTED_FIXES
 from other_mutants import CODE_VERSIONS, STORAGE
 from outage_mutants import OUTAGES
 from planting import NoLongerApplies, find, planted
@@ -23,6 +23,7 @@ from volume_mutants import VOLUMES
 pytestmark = pytest.mark.release("mutants")
 
 ALL: dict[str, Mutant] = {**MUTANTS, **STORAGE, **CODE_VERSIONS, **VOLUMES, **NOTIFICATIONS, **OUTAGES}
+ALL |= ADMISSION
 ALL |= CARELESS
 ALL |= CHECKERS
 ALL |= CLIENTS

@@ -3,10 +3,11 @@ so that a history can be reduced by leaving steps out."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from random import Random
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
-from .graph import Dependency, draw_graph
+from .graph import Dependency, draw_graph, follow_dependencies
 from .roles import CRON, JOBS, SERVERS
 from .shop_file import find_prepared_role, list_first_roles
 
@@ -44,7 +45,7 @@ OPTIONS = {
     "rollback on failure": 0.3,
 }
 """The share of the histories that begin with each option."""
-_JOB_FLAWS = ("crashes", "crashes", "crashes", "slow", "slow", "slow", "fails once", "missing")
+_JOB_FLAWS = ("crashes", "crashes", "crashes", "crashes", "slow", "slow", "slow", "fails once", "missing")
 _FLAWS = {
     "site": ("crashes", "crashes", "exits before it listens", "hangs", "cannot start", "missing", "errors", "slow"),
     "api": ("crashes", "exits before it listens", "exits before it listens", "cannot start", "missing"),
@@ -58,6 +59,7 @@ _APPLICATION = ("site", "api", "worker", "migration", "import", "assets", CRON)
 """The roles that are built from the shop's own code."""
 _OPTIONAL = ("api", "worker", "cache", "migration", "import", "assets", CRON)
 
+Chosen = TypeVar("Chosen")
 Edit = tuple[Any, ...]
 """The name of a method of `OperatorFile`, and its arguments."""
 
@@ -103,7 +105,7 @@ def draw_history(seed: int) -> OperatorHistory:
     chance = Random(f"history/{seed}")
     options = tuple([option for option, share in OPTIONS.items() if chance.random() < share])
     graph = draw_graph(chance, list_first_roles(options))
-    author = _Author(chance, options)
+    author = _Author(chance, options, graph)
     steps = [author.draw_first_deployment()]
     while len(steps) <= STEPS:
         steps += author.draw_steps(steps[-1])
@@ -111,39 +113,46 @@ def draw_history(seed: int) -> OperatorHistory:
 
 
 class _Author:
-    def __init__(self, chance: Random, options: tuple[str, ...]) -> None:
+    def __init__(self, chance: Random, options: tuple[str, ...], graph: tuple[Dependency, ...]) -> None:
         self._chance, self._options = chance, options
         self._roles = list_first_roles(options)
+        self._graph = [edge for edge in graph if edge.dependent in self._roles and edge.needed in self._roles]
         self._prepared_role = find_prepared_role(options)
+        if self._prepared_role:
+            own = [edge._replace(dependent="step") for edge in self._graph if edge.dependent == self._prepared_role]
+            self._graph += [*own, Dependency(self._prepared_role, "step", "completed")]
         self._has_changed = False
         self._flawed_role = ""
-        """The last one that has got a flaw."""
+        """The role that the last deployment of the whole file has given a flaw."""
 
     def draw_first_deployment(self) -> Step:
         """A new stack often fails before anything listens."""
         chance, edits = self._chance, []
-        if chance.random() < 0.1:
+        if chance.random() < 0.07:
             edits = self._draw_bad_build()
-        elif chance.random() < 0.1:
+        elif chance.random() < 0.05:
             edits = [("build", chance.choice(["site", "db"]), "exits before it listens")]
         return Step("deploy", (self.draw_interface(),), tuple(edits))
 
     def draw_steps(self, last: Step) -> list[Step]:
         """Faults and rollbacks mostly follow a release. What has been turned off is mostly turned on again."""
-        follows_release = last.verb in ("deploy", "update", "roll_back")
-        follows_flaw = any(len(edit) == 3 for edit in last.edits)
         weights = {self._draw_deployment: 10, self._draw_rollback: 2, self._draw_fault: 1, self._draw_chore: 4}
-        if follows_release:
-            weights |= {self._draw_deployment: 8, self._draw_rollback: 5, self._draw_fault: 3, self._draw_chore: 7}
-        if follows_flaw and last.next_after_s is None:
-            weights |= {self._draw_fault: 14, self._draw_rollback: 8, self._draw_chore: 10}
+        if last.verb in ("deploy", "update", "roll_back"):
+            weights |= {self._draw_deployment: 8, self._draw_rollback: 6, self._draw_fault: 3, self._draw_chore: 6}
+        if self._flawed_role:
+            weights[self._draw_reaction] = 20
+        if last.next_after_s is None and any(len(edit) == 3 for edit in last.edits):
+            weights[self._draw_fault] = 16
+        if last.next_after_s is not None and _has_slow_job(last):
+            weights |= {self._draw_reaction: 5, self._draw_disturbance: 40}
         if not self._has_changed:
-            weights |= {self._draw_deployment: 50, self._draw_rollback: 0}
+            weights |= {self._draw_deployment: 80, self._draw_rollback: 0}
         [draw] = self._chance.choices([*weights], [*weights.values()])
         step = draw()
         self._has_changed |= step.verb == "deploy"
-        has_slow_job = any(edit[1:] in [(job, "slow") for job in JOBS] or "slow step" in edit for edit in step.edits)
-        if self._chance.random() < (0.8 if has_slow_job else 0.2):
+        if _has_slow_job(step) and self._chance.random() < 0.85:
+            step = step._replace(next_after_s=self._chance.choice([1, 2, 4, 4, 7]))
+        elif self._chance.random() < 0.17:
             step = step._replace(next_after_s=self._chance.choice([0, 1, 2, 4, 7]))
         reverse = _reverse_step(step)
         return [step, reverse] if reverse and self._chance.random() < 0.7 else [step]
@@ -154,17 +163,62 @@ class _Author:
         return self._chance.choice(["up", "up", "dashboard", "REST", "Python"])
 
     def _draw_role(self) -> str:
-        """Any service of the stack, but more often its site, its database, and the one with the last flaw."""
+        """Any service of the stack, but more often its site, its database, and the one with a flaw."""
         roles = [*self._roles, "site", "db"]
         if self._prepared_role:
             roles.append("step")
         if self._flawed_role:
-            roles += [self._flawed_role] * 2
+            roles.append(self._flawed_role)
         return self._chance.choice(roles)
 
     def _draw_built_role(self) -> str:
-        role = self._draw_role()
+        return self._find_built_role(self._draw_role())
+
+    def _find_built_role(self, role: str) -> str:
         return self._prepared_role if role == "step" else role
+
+    def _list_needed(self, role: str) -> list[str]:
+        return [edge.needed for edge in follow_dependencies(self._graph, role)]
+
+    def _list_dependents(self, role: str) -> list[str]:
+        return [other for other in self._roles if role in self._list_needed(other)]
+
+    def _draw_reaction(self) -> Step:
+        """Aim a command at the service with a flaw, or at one that waits for it."""
+        chance, flawed = self._chance, self._flawed_role
+        waiting = chance.choice(self._list_dependents(flawed) or ["site"])
+        hotfix = (("build", waiting),)
+        weighted = [
+            (5, Step("roll_back", (flawed, "confirms"))),
+            (1, Step("roll_back", (waiting, "confirms"))),
+            (1, Step("update", (chance.choice([waiting, self._find_built_role(flawed)]), ""))),
+            (2, Step("restart", (chance.choice([waiting, flawed]),))),
+            (3, Step("stop", (chance.choice([waiting, waiting, flawed]),))),
+            (2, Step("scale", (chance.choice([waiting, flawed]), 0, "patch"))),
+            (0.5, Step("remove", (flawed,))),
+            (2, Step("suffer", ("crash", waiting))),
+            (5 if "like compose" in self._options else 0, Step("deploy", ("up", waiting, "--no-deps"), hotfix)),
+            (4 if CRON in self._options else 0, Step("run_cron")),
+        ]
+        return _choose_weighted(chance, weighted)
+
+    def _draw_disturbance(self) -> Step:
+        """Aim a command at the slow job that is running, or at what it needs."""
+        chance, job = self._chance, self._flawed_role
+        role = chance.choice([job, *self._list_needed(job) * 2])
+        built, interface = self._find_built_role(role), self.draw_interface()
+        is_up = "like compose" in self._options
+        weighted = [
+            (3, Step("restart", (chance.choice([role, role, "stack"]),))),
+            (3, Step("deploy", (interface,), (("build", built),))),
+            (1, Step("deploy", (interface,), (("rename", built),))),
+            (1, Step("update", (built, ""))),
+            (1, Step("stop", (role,))),
+            (1, Step("pause", (role,))),
+            (1 if is_up else 0, Step("deploy", ("up", built, "--no-deps"), (("build", built),))),
+            (1 if is_up else 0, Step("deploy", ("up", chance.choice([built, ""]), "--force-recreate"))),
+        ]
+        return _choose_weighted(chance, weighted)
 
     def _draw_deployment(self) -> Step:
         chance = self._chance
@@ -172,12 +226,13 @@ class _Author:
             role = self._draw_built_role()
             return Step("update", (role, chance.choice(["", chance.choice(_FLAWS[role])])))
         is_up = "like compose" in self._options
-        if is_up and self._has_changed and chance.random() < 0.25:
+        if is_up and self._has_changed and chance.random() < 0.2:
             return self._draw_partial_up()
+        self._flawed_role = ""
         edits = chance.choices([[("fix",)], [("revert",)], []], [6, 3, 2])[0]
         if "import" in self._options and not self._has_changed and chance.random() < 0.4:
             edits.append(("drop", "import"))  # It has loaded the first data.
-        for _ in range(chance.choice([1, 1, 2, 3])):
+        for _ in range(chance.choice([1, 1, 1, 2, 3])):
             edits += self._draw_edits()
         if chance.random() < 0.6:
             edits += self._draw_bad_build()
@@ -194,9 +249,9 @@ class _Author:
         """A job's flaw comes with new code for the others, and so does that of half of the servers."""
         chance = self._chance
         jobs = [role for role in self._roles if role in JOBS] + ["step"] * bool(self._prepared_role)
-        role = chance.choice([*self._roles, "site", "db", *jobs, *jobs])
-        self._flawed_role = role
-        built = self._prepared_role if role == "step" else role
+        awaited = [job for job in jobs if self._list_dependents(job)]
+        role = self._flawed_role = chance.choice([*self._roles, "site", "db", *jobs, *awaited * 3])
+        built = self._find_built_role(role)
         others = self._draw_new_code() if role in JOBS or chance.random() < 0.5 else []
         return [*[edit for edit in others if edit[1] != built], ("build", built, chance.choice(_FLAWS[role]))]
 
@@ -217,7 +272,7 @@ class _Author:
             (1, [("publish", chance.choice(["closed", "local", "public"]))]),
             (0.5, [("resize", chance.randint(1, 3))]),
         ]
-        return chance.choices([edits for _, edits in weighted], [weight for weight, _ in weighted])[0]
+        return _choose_weighted(chance, weighted)
 
     def _draw_rollback(self) -> Step:
         chance = self._chance
@@ -250,7 +305,15 @@ class _Author:
             weighted += [(1, Step("back_up")), (2, Step("restore", (chance.randint(0, 2),)))]
         if "second cluster" in self._options:
             weighted.append((6, Step("remove_cluster", (chance.choice(["DELETE", "PUT"]),))))
-        return chance.choices([step for _, step in weighted], [weight for weight, _ in weighted])[0]
+        return _choose_weighted(chance, weighted)
+
+
+def _choose_weighted(chance: Random, weighted: Sequence[tuple[float, Chosen]]) -> Chosen:
+    return chance.choices([value for _, value in weighted], [weight for weight, _ in weighted])[0]
+
+
+def _has_slow_job(step: Step) -> bool:
+    return any("slow step" in edit or ("slow" in edit and edit[1] in JOBS) for edit in step.edits)
 
 
 def _reverse_step(step: Step) -> Step | None:
