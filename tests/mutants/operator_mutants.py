@@ -68,8 +68,8 @@ CHECKERS: dict[str, Mutant] = {
     "restores another backup than the chosen one": (
         "restore_volume", "record.find(command.snapshot)", 'record.find("")', found_by(RemovalsEndAndRestoresWork, 60),
     ),
-    "lists a failed release as worked once a later one has repaired it": (
-        "_judge_versions", '"failed" if is_cleared else', '"worked" if is_cleared else', found_by(OutcomesAreTrue, 1),
+    "lists a failed release as worked if one of its services has": (
+        "_judge_versions", "return min(outcomes", "return max(outcomes", found_by(OutcomesAreTrue, 1),
     ),
 }  # fmt: skip
 
@@ -103,7 +103,7 @@ REVERTED_FIXES: dict[str, Mutant] = {
         "is_decided_here", "if service.update is None or", "if True or", found_in(640),
     ),
     "keeps a stopped site waiting for the migration that has failed": (
-        "_starts_despite", 'if wait.condition != "completed":', "if True:", found_in(1),
+        "_starts_despite", "if wait.condition !=", "if True or wait.condition !=", found_in(1),
     ),
     "removes what the old version needs before the release has worked": (
         "choose_leavers", "if not omitted:", "if True:", found_in(965),

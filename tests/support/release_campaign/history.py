@@ -130,7 +130,7 @@ class _Author:
         chance, edits = self._chance, []
         if chance.random() < 0.07:
             edits = self._draw_bad_build()
-        elif chance.random() < 0.05:
+        elif chance.random() < 0.08:
             edits = [("build", chance.choice(["site", "db"]), "exits before it listens")]
         return Step("deploy", (self.draw_interface(),), tuple(edits))
 

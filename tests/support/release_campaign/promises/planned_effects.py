@@ -20,7 +20,12 @@ _REACH = ("closed", "local", "public")
 
 
 class EffectsArePlanned(PromiseChecker):
-    """What the operator names in a command, such as the service to stop, needs no plan."""
+    """Compares what starts, ends and opens with the plans of the changes that may still have effects.
+
+    Exceptions:
+    - What the operator names in a command, such as the service to stop, needs no plan. Neither does its step.
+    - Whoever removes a site also removes the guards that it has given its predecessor.
+    """
 
     name = "effects are planned"
 
@@ -93,8 +98,14 @@ class EffectsArePlanned(PromiseChecker):
             for route in host.web_server.routes:
                 guards = {guard for guard in ("password", "allow") if getattr(route.settings, guard, None)}
                 if lost := sorted(self._guards.get(host.name, guards) - guards):
-                    self.require(self._has_consent("site", GUARD_REMOVED), f"{route.domain} has lost its {lost[0]}")
+                    is_allowed = self._has_consent("site", GUARD_REMOVED) or self._is_site_removed()
+                    self.require(is_allowed, f"{route.domain} has lost its {lost[0]}")
                 self._guards[host.name] = guards
+
+    def _is_site_removed(self) -> bool:
+        return any(
+            change.verb == "remove" and role_of(change.subjects[0]) == "site" for change in self._plans.changes[-1:]
+        )
 
     def _check_port(self) -> None:
         """Whoever writes a port into the file asks for it. Otherwise, it only opens with a danger."""

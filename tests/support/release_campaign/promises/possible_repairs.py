@@ -94,7 +94,9 @@ class RepairsArePossible(PromiseChecker):
     def _is_job_retried(self, change: OperatorChange) -> bool:
         """Check whether a job that had another image before has had its one failure during a change."""
         runs = self.world.runs.values()
-        failed = [run for run in runs if run.program.flaw == "fails once" and run.exit_code and run.ended_s > change.began_s]
+        failed = [
+            run for run in runs if run.program.flaw == "fails once" and run.exit_code and run.ended_s > change.began_s
+        ]
         return any(other.service == run.service and other.image != run.image for run in failed for other in runs)
 
     def _are_stores_working(self, change: OperatorChange) -> bool:

@@ -14,7 +14,7 @@ class CodeHasItsSchema(PromiseChecker):
 
     Exceptions, in which the operator says that a program can do with less:
     - They deploy it with `--no-deps`, roll back to it, or give it to `service update`.
-    - They deploy an older build of the job, remove the job, or roll the whole stack back.
+    - They deploy an older build of the job, remove it or a service that leads to it, or roll the whole stack back.
     """
 
     name = "code has its schema"
@@ -32,12 +32,20 @@ class CodeHasItsSchema(PromiseChecker):
             self._schemas |= {image: {} for image in change.images.values()}
         if change.verb in ("deploy", "remove") or (change.verb == "rollback" and not change.subjects):
             self._accept_wanted_jobs(change)
+        if change.verb == "remove":
+            self._forget_unreachable_jobs(change)
 
     def _accept_wanted_jobs(self, change: OperatorChange) -> None:
         tags = dict.fromkeys(JOBS, 0)
         tags |= {role_of(service): self.world.builds[image].tag for service, image in change.wanted.images.items()}
         for image in change.wanted.images.values():
             self._schemas[image] = {job: min(tag, tags[job]) for job, tag in self._schemas.get(image, {}).items()}
+
+    def _forget_unreachable_jobs(self, change: OperatorChange) -> None:
+        for service, image in change.wanted.images.items():
+            if role_of(service) != "step":
+                reached = [role_of(need.needed) for need in change.wanted.list_needs(service)]
+                self._schemas[image] = {job: tag for job, tag in self._schemas[image].items() if job in reached}
 
     def watch(self) -> None:
         for run in self.world.started:
