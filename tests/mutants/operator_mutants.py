@@ -68,8 +68,8 @@ CHECKERS: dict[str, Mutant] = {
     "restores another backup than the chosen one": (
         "restore_volume", "record.find(command.snapshot)", 'record.find("")', found_by(RemovalsEndAndRestoresWork, 60),
     ),
-    "lists a failed release as worked if one of its services has": (
-        "_judge_versions", "return min(outcomes", "return max(outcomes", found_by(OutcomesAreTrue, 1),
+    "lists a failed release as worked": (
+        "state_release_outcome", "return outcome", 'return "worked"', found_by(OutcomesAreTrue, 1),
     ),
 }  # fmt: skip
 

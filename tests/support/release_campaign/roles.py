@@ -55,6 +55,11 @@ class ShopBuild(NamedTuple):
         return self.flaw in _HARMLESS
 
     @property
+    def is_risky(self) -> bool:
+        """Whether it works in the end, but can fail its update before that."""
+        return self.flaw == "fails once" or (self.flaw == "slow" and self.role in SERVERS)
+
+    @property
     def behaviour(self) -> dict[str, Any]:
         if self.role in SERVERS:
             return _SERVER_FLAWS.get(self.flaw, {})

@@ -74,7 +74,7 @@ class OperatorFile:
 
     def fix(self) -> None:
         for role, program in self.programs.items():
-            if not program.is_sound or program.flaw == "fails once":
+            if not program.is_sound or program.is_risky:
                 self.build(role)
 
     def revert(self) -> None:

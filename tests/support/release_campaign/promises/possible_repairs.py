@@ -16,7 +16,8 @@ class RepairsArePossible(PromiseChecker):
     """Judges the last change, unless a fault has got in its way.
 
     Exceptions:
-    - The first failure of a changed job fails its update, even if its policy retries it.
+    - The first failure of a changed job fails its update, even if its policy retries it. So can a slow server, if its
+      health check has no `start_period`.
     - A new cluster that finds both files and backups asks which of them to use.
     - A new site fails if one of its stores is down, which `up SERVICE` and `service update` do not repair.
     - `up --no-deps` and `service update` only have to succeed for a server that has run. Its needs must have worked in
@@ -78,9 +79,10 @@ class RepairsArePossible(PromiseChecker):
         world = self.world
         if change.verb not in ("deploy", "update"):
             return False
-        if not all(world.find_program(service, image).is_sound for service, image in change.images.items()):
+        programs = [world.find_program(service, image) for service, image in change.images.items()]
+        if not all(program.is_sound for program in programs):
             return False
-        if self._is_job_retried(change):
+        if any(program.is_risky and program.role in SERVERS for program in programs) or self._is_job_retried(change):
             return False
         if not change.subjects:
             return True

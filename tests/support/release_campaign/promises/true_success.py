@@ -16,7 +16,10 @@ SILENCE_S = 15.0
 
 
 class SuccessIsTrue(PromiseChecker):
-    """Compares verdicts and the status with the containers, and with what visitors get."""
+    """Compares verdicts and the status with the containers, and with what visitors get.
+
+    Exceptions: a cron service need not have run, and a verdict that a later change has overtaken is not judged.
+    """
 
     name = "success is true"
 
@@ -49,7 +52,7 @@ class SuccessIsTrue(PromiseChecker):
         is_disturbed = verdict_s - self.world.disturbed_s < SILENCE_S
         wanted = {service["name"]: service["replicas"] for service in change.answer.get("services", [change.answer])}
         for service, image in change.images.items():
-            if not wanted[service] or role_of(service) == CRON:
+            if not wanted.get(service) or role_of(service) == CRON:
                 continue
             served_s = self._served_s.get((service, image))
             is_recent = served_s is not None and (is_disturbed or verdict_s - served_s <= NEWS_S)
