@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from .graph import Dependency, follow_dependencies
 from .roles import role_of
+from .world import SeenContainer
 
 
 class WantedStack(NamedTuple):
@@ -49,6 +50,8 @@ class OperatorChange:
     """By service: what the operator has asked for, or what a rollback has promised."""
     plan: dict[str, Any] = field(default_factory=dict)
     answer: dict[str, Any] = field(default_factory=dict)
+    visited: list[SeenContainer] = field(default_factory=list)
+    """The sites to which the domain led before the change. Empty if some visitors got no page."""
     wanted: WantedStack = field(default_factory=WantedStack)
     """Right after the change."""
     schemas: dict[str, dict[str, int]] = field(default_factory=dict)

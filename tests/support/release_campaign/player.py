@@ -355,6 +355,7 @@ class OperatorPlayer:
 
     def _send(self, change: OperatorChange, request: Any) -> None:
         before = self.world.containers
+        change.visited = [] if self.world.why_visitors_fail() else self.world.list_visited()
         change.answer = self.world.ask(request)
         self._accept(change, before)
 

@@ -31,9 +31,8 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
 
     Exceptions:
     - A version that has once met a condition still counts after it has crashed or was stopped.
-    - In a rollback, a job that has failed counts as completed.
-    - `up --no-deps` does not wait for a service that it does not name, if that or one of its needs has failed or is
-      turned off.
+    - A rollback does not wait for a service that has failed or is turned off, or that needs such a service. Neither
+      does `up --no-deps`, unless it names that service.
     - Nobody waits for a service that the operator has removed.
     """
 
@@ -87,9 +86,8 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
 
     def _is_excused(self, service: str, need: Dependency, demand: _Demand) -> bool:
         change = demand.change
-        if change.verb == "rollback":
-            return role_of(need.needed) in JOBS and self._has_failed(need.needed, demand)
-        if change.option != "--no-deps" or service not in change.subjects or need.needed in change.subjects:
+        is_left_out = change.option == "--no-deps" and service in change.subjects and need.needed not in change.subjects
+        if change.verb != "rollback" and not is_left_out:
             return False
         causes = [need.needed, *[other.needed for other in change.wanted.list_needs(need.needed)]]
         return any(self._has_failed(cause, demand) or cause in change.wanted.turned_off for cause in causes)

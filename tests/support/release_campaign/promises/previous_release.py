@@ -70,8 +70,8 @@ class PreviousReleaseServes(PromiseChecker):
             self._services = {container.service for container in serving}
             self._stores = {site.service: world.list_stores(site) for site in serving if site.role == "site"}
             self._exempted = set()
-            visited = world.list_visited()
-            if not world.why_visitors_fail() and all(site.is_working for site in visited):
+            visited = change.visited
+            if all(site.is_working for site in visited):
                 self._for_visitors = {name for site in visited for name in (site.service, *world.list_stores(site))}
             if not self._for_visitors <= self._services:
                 self._for_visitors = set()
