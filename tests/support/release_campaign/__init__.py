@@ -5,6 +5,7 @@
     roles.py         the services that a shop can have, and how their programs behave
     shop_file.py     the Compose file that the operator edits
     player.py        carries the steps out, with the messages that the interfaces send
+    follower.py      waits for the verdicts, and tells the checkers
     command_line.py  runs the command line's own policy for `up SERVICE`, `start` and `restart`
     world.py         the hosts, their visitors, and what runs on them
     changes.py       what checkers are told about a change

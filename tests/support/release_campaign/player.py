@@ -1,4 +1,4 @@
-"""Plays a history: sends the messages that the interfaces send, waits as they do, and tells the checkers."""
+"""Plays a history: sends the messages that the interfaces send, and causes its faults."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from raftyard.actors import requests as r
 from raftyard.actors.errors import Conflict, InvalidRequest, NotFound
 from raftyard.actors.messages import ORCHESTRATOR
 from raftyard.actors.parsing.compose.profiles import active_services
-from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.projects.service_choice import ServiceChoice
 
-from .changes import OperatorChange, read_wanted_stack
+from .changes import OperatorChange
 from .command_line import ShopCommandLine, choose_services, select_awaited
+from .follower import ChangeFollower
 from .history import OperatorHistory, Step
 from .promises.listed_outcomes import OutcomesAreTrue
 from .promises.ordered_versions import VersionsWaitForTheirNeeds
 from .promises.planned_effects import EffectsArePlanned
-from .promises.possible_repairs import RepairsArePossible
+from .promises.possible_repairs import FAULT_ECHO_S, RepairsArePossible
 from .promises.previous_release import PreviousReleaseServes
 from .promises.promise import BrokenPromise, PromiseChecker
 from .promises.removals_and_restores import RemovalsEndAndRestoresWork
@@ -29,7 +29,7 @@ from .promises.true_success import SuccessIsTrue
 from .promises.undisturbed_jobs import JobsAreUndisturbed
 from .roles import CRON, NAMES, STACK, STEP_SUFFIX
 from .shop_file import LOGIN, OperatorFile
-from .world import SeenContainer, ShopWorld
+from .world import ShopWorld
 
 CHECKERS = (
     CodeHasItsSchema,
@@ -45,12 +45,6 @@ CHECKERS = (
 )
 OUTCOMES = ("worked", "rolled back", "paused", "job failed", "timed out", "in progress")
 """What has become of the last release when a fault happens."""
-TIMEOUT_S = 50
-"""How long the operator waits for a verdict on a change that may hang."""
-SOUND_TIMEOUT_S = 150
-"""And on a deployment without a flaw, whose slow programs can follow each other."""
-MAX_DEBT_S = 90
-"""How long checkers wait for what they still expect after that."""
 UP_MONITOR_S = 0.5
 REFUSALS = (Conflict, InvalidRequest, NotFound)
 _OUTCOME_BY_CAUSE = {"rolled-back": "rolled back", "update-failed": "paused", "job-failed": "job failed"}
@@ -65,15 +59,14 @@ class OperatorPlayer:
         checkers: tuple[type[PromiseChecker], ...] = CHECKERS,
         say: Callable[[str], None] = lambda _: None,
     ) -> None:
-        self.history, self._say = history, say
+        self.history = history
         self.file = OperatorFile(history.options, history.graph)
         hosts = 3 if "three hosts" in history.options else 1
-        self.world = ShopWorld(history.seed, hosts, self.file.builds, self._watch)
-        self.checkers = [checker(self.world) for checker in checkers]
+        self.world = ShopWorld(history.seed, hosts, self.file.builds, lambda: self._follower.watch())
+        watching = [checker(self.world) for checker in checkers]
+        self._follower = ChangeFollower(self.world, watching, say, self._undo_deployment)
         self.sometimes: set[str] = set()
         self.played = 0
-        self._awaited: list[OperatorChange] = []
-        self._release: OperatorChange | None = None
 
     def play(self) -> None:
         """Raises BrokenPromise."""
@@ -84,27 +77,24 @@ class OperatorPlayer:
                 self.played += 1
                 self._play_step(step)
             if self.history.steps and self.history.steps[-1].next_after_s is not None:
-                self._settle()
+                self._follower.settle()
         finally:
             self.world.system.close()
 
     def _play_step(self, step: Step) -> None:
-        self.say(str(step))
+        self._follower.say(str(step))
         for edit in step.edits:
             self.file.edit(*edit)
         try:
             getattr(self, step.verb)(*step.arguments)
         except REFUSALS as refusal:
-            self.say(f"  refused: {refusal}")
+            self._follower.say(f"  refused: {refusal}")
         if step.next_after_s is None:
-            self._settle()
+            self._follower.settle()
             return
         end_s = self.world.now_s + step.next_after_s
         while self.world.now_s < end_s:
-            self._follow_changes()
-
-    def say(self, text: str) -> None:
-        self._say(f"{self.world.now_s:6.1f} s  {text}")
+            self._follower.follow_changes()
 
     # -- releases
 
@@ -117,7 +107,7 @@ class OperatorPlayer:
             document["x-raftyard"] = {"like_compose": True}
         names = (file.names[only],) if only in file.programs else ()
         choice = ServiceChoice(names, with_dependencies=option != "--no-deps")
-        before = {"services": self._list_services() if names or option else []}
+        before = {"services": self.world.list_services() if names or option else []}
         if names:
             document = choose_services(document, choice, before["services"])
         sent: dict[str, Any] = {"document": document}
@@ -129,7 +119,7 @@ class OperatorPlayer:
         change.max_monitor_s = UP_MONITOR_S if interface == "up" else None
         change.rolls_back_on_failure = interface == "up" and "rollback on failure" in file.options
         version = plan["version"] if interface == "dashboard" else None
-        self._send(change, r.ChangeStack(stack=STACK, body=sent if is_text else document, version=version))
+        self._follower.send(change, r.ChangeStack(stack=STACK, body=sent if is_text else document, version=version))
         if option == "--force-recreate":
             change.answer = ShopCommandLine(world).recreate(choice, document, before, change.answer)
         if names:
@@ -152,9 +142,9 @@ class OperatorPlayer:
 
     def repair(self, interface: str) -> None:
         """Deploy the file without any flaw. No fault and no command follows, so this has to succeed."""
-        while self.world.has_fault:
-            self._follow_changes()
-        for change in self._awaited:
+        while self.world.has_fault or self.world.now_s - self.world.disturbed_s <= FAULT_ECHO_S:
+            self._follower.follow_changes()
+        for change in self._follower.awaited:
             change.rolls_back_on_failure = False
         self.file.fix()
         try:
@@ -172,7 +162,7 @@ class OperatorPlayer:
     def _patch(self, verb: str, service: str, patch: dict[str, Any], images: dict[str, str]) -> None:
         plan = self.world.ask(r.DescribePlan(body={"service": {"name": service, "patch": patch}}))
         change = OperatorChange(verb, self.world.now_s, (service,), images, plan)
-        self._send(change, r.ChangeService(service=service, body=patch, is_patch=True))
+        self._follower.send(change, r.ChangeService(service=service, body=patch, is_patch=True))
 
     def roll_back(self, target: str | int, attitude: str) -> None:
         """Go back with the stack, with the service of a role, or by a number of listed releases."""
@@ -193,7 +183,7 @@ class OperatorPlayer:
         try:
             self._request_rollback(OperatorChange("rollback", self.world.now_s), subject, "unattended")
         except REFUSALS as refusal:
-            self.say(f"  not rolled back: {refusal}")
+            self._follower.say(f"  not rolled back: {refusal}")
         else:
             self.sometimes.add("a deployment is rolled back on failure")
 
@@ -204,7 +194,7 @@ class OperatorPlayer:
         change.plan = self.world.ask(describe(**subject))
         change.images = {name: version["image"] for name, version in change.plan["returns_to"].items()}
         change.is_confirmed = attitude == "confirms" and bool(change.plan.get("risks"))
-        self._send(change, request(**subject, confirm=change.is_confirmed))
+        self._follower.send(change, request(**subject, confirm=change.is_confirmed))
 
     # -- other changes
 
@@ -218,14 +208,14 @@ class OperatorPlayer:
         plan = self.world.ask(r.DescribePlan(body={"call": call}))
         change = OperatorChange("scale", self.world.now_s, (service,), plan=plan)
         self.world.ask(r.SubmitServiceCall(body=call, wait_s=10))
-        self._send(change, r.DescribeService(service=service))
+        self._follower.send(change, r.DescribeService(service=service))
 
     def stop(self, target: str) -> None:
         """Stop the service of a role, or the stack."""
-        everything = [service["name"] for service in self._list_services()]
+        everything = [service["name"] for service in self.world.list_services()]
         services = everything if target == "stack" else [self._find_service(target)]
         for service in services:
-            self._send(OperatorChange("stop", self.world.now_s, (service,)), r.StopService(service=service))
+            self._follower.send(OperatorChange("stop", self.world.now_s, (service,)), r.StopService(service=service))
 
     def start(self, target: str) -> None:
         self._run_command("start", target)
@@ -240,7 +230,7 @@ class OperatorPlayer:
         if changed := ShopCommandLine(self.world).run_command(verb, name):
             change.subjects = tuple([service["name"] for service in changed])
             change.answer = {"services": changed, "log_index": changed[-1].get("log_index", 0)}
-            self._accept(change, before)
+            self._follower.accept(change, before)
 
     def pause(self, role: str) -> None:
         self._command("pause", role, r.PauseUpdate)
@@ -256,7 +246,7 @@ class OperatorPlayer:
 
     def _command(self, verb: str, role: str, request: Any) -> None:
         service = self._find_service(role)
-        self._send(OperatorChange(verb, self.world.now_s, (service,)), request(service=service))
+        self._follower.send(OperatorChange(verb, self.world.now_s, (service,)), request(service=service))
 
     def run(self, command: str) -> None:
         """Start a client beside the database, or forget the command, so that the image's own one starts."""
@@ -272,17 +262,17 @@ class OperatorPlayer:
             world.ask(r.RemoveService(service=name))
 
     def down(self) -> None:
-        self._send(OperatorChange("down", self.world.now_s), r.RemoveStack(stack=STACK))
+        self._follower.send(OperatorChange("down", self.world.now_s), r.RemoveStack(stack=STACK))
 
     def remove_cluster(self, method: str) -> None:
         """Continue with an empty cluster of the same name."""
-        self._settle()
-        self._tell(OperatorChange("down", self.world.now_s, ends_cluster=True))
+        self._follower.settle()
+        self._follower.tell(OperatorChange("down", self.world.now_s, ends_cluster=True))
         if method == "DELETE":
             self.world.ask(r.RemoveClusterRequest(cluster=self.world.cluster), ORCHESTRATOR)
             self.world.wait(3)
         self._create_cluster(replace=method == "PUT")
-        self._release = None
+        self._follower.release = None
         self.sometimes.add("a cluster is removed")
 
     def _create_cluster(self, *, replace: bool = False) -> None:
@@ -304,7 +294,7 @@ class OperatorPlayer:
             id = backups[min(position, len(backups) - 1)]["id"]
             change = OperatorChange("restore", self.world.now_s, (self._find_service("db"),))
             change.listed = {"id": id, "volume": volume, "content": self.world.read_backup(id)}
-            self._send(change, r.RestoreVolume(volume=volume, snapshot=id))
+            self._follower.send(change, r.RestoreVolume(volume=volume, snapshot=id))
             self.sometimes.add("a backup is restored")
 
     def _name_volume(self) -> str:
@@ -314,12 +304,9 @@ class OperatorPlayer:
         """Prefer the name in the file, but a rollback may have brought back the other one."""
         if role == "step":
             return self._find_service(self.file.prepared_role or "site") + STEP_SUFFIX
-        existing = [service["name"] for service in self._list_services()]
+        existing = [service["name"] for service in self.world.list_services()]
         names = [self.file.service(role), *[f"{STACK}_{name}" for name in NAMES[role]]]
         return next((name for name in names if name in existing), names[0])
-
-    def _list_services(self) -> list[dict[str, Any]]:
-        return self.world.ask(r.DescribeServices())["results"]
 
     # -- faults
 
@@ -327,7 +314,7 @@ class OperatorPlayer:
         """Let a container of a role crash, or its host fail. Hosts fail one at a time."""
         world = self.world
         while world.has_fault:
-            self._follow_changes()
+            self._follower.follow_changes()
         running = world.containers
         victim = next((container for container in running if container.role == role), next(iter(running), None))
         if fault != "crash":
@@ -341,106 +328,12 @@ class OperatorPlayer:
             self.sometimes.add(f"{outcome}, then {fault}")
 
     def _name_outcome(self) -> str:
-        if self._release is None:
+        if self._follower.release is None:
             return ""
-        verdict = self._release.verdict
+        verdict = self._follower.release.verdict
         if verdict is None:
             return "in progress"
         if verdict["state"] != "failed":
             return "worked" if verdict["state"] == "succeeded" else "timed out"
         causes = [service.get("cause") for service in verdict["services"]]
         return next((outcome for cause, outcome in _OUTCOME_BY_CAUSE.items() if cause in causes), "")
-
-    # -- waiting
-
-    def _send(self, change: OperatorChange, request: Any) -> None:
-        before = self.world.containers
-        change.visited = [] if self.world.why_visitors_fail() else self.world.list_visited()
-        change.answer = self.world.ask(request)
-        self._accept(change, before)
-
-    def _accept(self, change: OperatorChange, before: list[SeenContainer]) -> None:
-        """Checkers see what ran `before` the request, because its answer may take a while."""
-        is_stack = isinstance(change.answer.get("services"), list) and change.is_release
-        change.wanted = read_wanted_stack(change.answer["services"] if is_stack else self._list_services())
-        self.world.containers = before
-        for danger in change.plan.get("dangers", ()):
-            self.say(f"  {danger['kind']}: {danger['sentence']}")
-        if change.verb == "rollback":
-            self.say(f"  to release {change.plan['release']}: {change.plan['changes']}")
-        self._tell(change)
-        if change.verb not in ("pause", "run"):  # These commands cannot wait.
-            self._awaited.append(change)
-        if change.is_release:
-            self._release = change
-
-    def _tell(self, change: OperatorChange) -> None:
-        for checker in self.checkers:
-            checker.note_change(change)
-
-    def _watch(self) -> None:
-        world = self.world
-        events = [(run.started_s, "starts", run) for run in world.started]
-        events += [
-            (run.ended_s, "is stopped" if run.was_stopped else f"exits {run.exit_code}", run) for run in world.ended
-        ]
-        for at_s, event, run in sorted(events, key=lambda event: event[0]):
-            self._say(f"{at_s:6.1f} s      {run.service} {run.image} {event}")
-        for checker in self.checkers:
-            checker.watch()
-
-    def _follow_changes(self) -> None:
-        """Let a moment pass, and ask for verdicts. Questions cost more than time, so they become rarer."""
-        age_s = min([self.world.now_s - change.began_s for change in self._awaited], default=0)
-        self.world.wait(1 if age_s < 12 else 4)
-        if self.world.system.find_door() is None:
-            return
-        for change in list(self._awaited):
-            verdict = self._ask_for_verdict(change)
-            if verdict["is_final"] or self.world.now_s - change.began_s > self._choose_timeout_s(change):
-                self.say(f"  {change.verb} {verdict['state']}: {verdict['message']}")
-                self._awaited.remove(change)
-                change.verdict = verdict
-                for checker in self.checkers:
-                    checker.note_verdict(change)
-                if change.rolls_back_on_failure and verdict["state"] == "failed":
-                    self._undo_deployment(change)
-
-    def _choose_timeout_s(self, change: OperatorChange) -> float:
-        is_sound = all(self.world.builds[image].is_sound for image in change.images.values())
-        return SOUND_TIMEOUT_S if change is self._release and change.verb == "deploy" and is_sound else TIMEOUT_S
-
-    def _ask_for_verdict(self, change: OperatorChange) -> dict[str, Any]:
-        if change.verb == "down":
-            return self.world.ask(r.DescribeRemoval(stack=STACK))
-        if change.verb == "remove":
-            return self.world.ask(r.DescribeRemoval(service=change.subjects[0]))
-        if change.verb == "restore":
-            return self._judge_restore(change)
-        return self.world.ask(
-            r.DescribeRollout(services=versions_in([change.answer]), max_monitor_s=change.max_monitor_s)
-        )
-
-    def _judge_restore(self, change: OperatorChange) -> dict[str, Any]:
-        backups = self.world.ask(r.DescribeVolumeBackups(volume=change.listed["volume"]))
-        if backups["under_way"]:
-            return {"state": "in-progress", "is_final": False, "message": backups["under_way"]}
-        problem = backups["restore_problem"]
-        return {"state": "failed" if problem else "succeeded", "is_final": True, "message": problem}
-
-    def _settle(self) -> None:
-        """Wait for all verdicts and for the end of all faults, and then for whatever the checkers still expect."""
-        world = self.world
-        while self._awaited or world.has_fault:
-            self._follow_changes()
-        world.wait(2)
-        began_s = world.now_s
-        while debts := [(checker, debt) for checker in self.checkers if (debt := checker.find_debt())]:
-            if world.now_s - began_s > MAX_DEBT_S:
-                checker, debt = debts[0]
-                raise BrokenPromise(checker.name, debt)
-            world.wait(1 if world.now_s - began_s < 10 else 5)
-        for checker in self.checkers:
-            checker.note_rest()
-        running = sorted(f"{container.service} {container.image}" for container in world.containers)
-        self.say(f"  running: {', '.join(running)}")

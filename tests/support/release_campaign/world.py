@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from raftyard.actors.errors import Unavailable
 from raftyard.actors.messages import cluster_actor
+from raftyard.actors.requests import DescribeServices
 from raftyard.actors.runtimes.interface import PortCheck
 from raftyard.actors.runtimes.simulated.volumes import VolumeUse
 from raftyard.actors.scenarios import Simulation
@@ -196,6 +197,9 @@ class ShopWorld:
             else:
                 self.look()
                 return answer
+
+    def list_services(self) -> list[dict[str, Any]]:
+        return self.ask(DescribeServices())["results"]
 
     # -- faults
 

@@ -20,6 +20,7 @@ class OutcomesAreTrue(PromiseChecker):
     Exceptions:
     - Cron services, and the services that the list calls `untested`, need not have run.
     - The jobs of a rollback may have failed.
+    - A database's first version counts once it has been replaced, even if it has never listened.
     """
 
     name = "outcomes are true"
@@ -48,6 +49,8 @@ class OutcomesAreTrue(PromiseChecker):
         for service, exact_image in release["images"].items():
             role, image = role_of(service), exact_image.partition("@")[0]
             if service not in release["changes"] or service in release.get("untested", ()):
+                continue
+            if role == "db" and release["changes"][service] == "added":
                 continue
             if role == CRON or (role in JOBS and "restores" in release):
                 continue

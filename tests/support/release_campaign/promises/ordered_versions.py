@@ -6,8 +6,6 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from raftyard.actors.requests import DescribeServices
-
 from ..changes import OperatorChange
 from ..graph import Dependency
 from ..roles import JOBS, role_of
@@ -50,6 +48,7 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
         for service in change.images if is_single_rollback else change.wanted.images:
             demands = self._demands.setdefault(service, [])
             for earlier in demands:
+                # What a repair ignores stays ignored until the operator asks for that service again.
                 is_lenient = earlier.change.verb == "rollback" or earlier.change.option == "--no-deps"
                 if not is_lenient or service in change.images:
                     earlier.until_s = min(earlier.until_s, self.world.now_s)
@@ -57,7 +56,7 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
 
     def note_rest(self) -> None:
         """A service that returns after its removal is a new one."""
-        existing = {service["name"] for service in self.world.ask(DescribeServices())["results"]}
+        existing = {service["name"] for service in self.world.list_services()}
         for service in self._demands.keys() - existing:
             del self._demands[service]
             self._added_s[service] = self.world.now_s

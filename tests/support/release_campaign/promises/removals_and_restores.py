@@ -13,7 +13,11 @@ _ALL_SERVICES = {
 
 
 class RemovalsEndAndRestoresWork(PromiseChecker):
-    """A service is removed by a command, or by a release that lacks it and succeeds."""
+    """A service is removed by a command, or by a release that lacks it and succeeds.
+
+    Exceptions: a rollback or restore may fail during a fault, and a rollback also if its release had a flaw, or if the
+    operator has stopped a service.
+    """
 
     name = "removals end, and restores work"
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from raftyard.actors.requests import DescribeHealth, DescribeServices
+from raftyard.actors.requests import DescribeHealth
 
 from ..changes import OperatorChange
 from ..roles import CRON, JOBS, SERVERS, role_of
@@ -72,7 +72,7 @@ class SuccessIsTrue(PromiseChecker):
 
     def _why_not_well(self) -> str:
         world = self.world
-        for service in world.ask(DescribeServices())["results"]:
+        for service in world.list_services():
             name, role = service["name"], role_of(service["name"])
             if role not in SERVERS or not service["replicas"]:
                 continue
