@@ -29,8 +29,8 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
 
     Exceptions:
     - A version that has once met a condition still counts after it has crashed or was stopped.
-    - A rollback does not wait for a service that has failed or is turned off, or that needs such a service. Neither
-      does `up --no-deps`, unless it names that service.
+    - A rollback does not wait for a service that has failed, is turned off or has just been rolled back, or that
+      needs such a service. Neither does `up --no-deps`, unless it names that service.
     - Nobody waits for a service that the operator has removed.
     """
 
@@ -89,7 +89,19 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
         if change.verb != "rollback" and not is_left_out:
             return False
         causes = [need.needed, *[other.needed for other in change.wanted.list_needs(need.needed)]]
-        return any(self._has_failed(cause, demand) or cause in change.wanted.turned_off for cause in causes)
+        if any(self._has_failed(cause, demand) or cause in change.wanted.turned_off for cause in causes):
+            return True
+        return any(self._is_rolled_back(cause) for cause in causes[1:])
+
+    def _is_rolled_back(self, service: str) -> bool:
+        """Check whether a user or a flaw has rolled a service back since it was last deployed."""
+        for demand in reversed(self._demands.get(service, [])):
+            change = demand.change
+            if change.verb == "rollback" and change.subjects:
+                return True
+            if service in change.images:
+                return not self.world.find_program(service, change.images[service]).is_sound
+        return False
 
     def _has_failed(self, service: str, demand: _Demand) -> bool:
         runs = self._list_runs(service, demand)

@@ -23,7 +23,9 @@ class RepairsArePossible(PromiseChecker):
     - `up --no-deps` and `service update` only have to succeed for a server that has run. Its needs must have worked in
       their wanted versions, except that `--no-deps` ignores those with a flaw.
     - A service only has to return if no release has come since it was turned off, and the servers that it needs work.
+    - A cron run may wait while a server that it needs is down, if it is the first one since the service was started.
     - A change may stay in progress while a program hangs or keeps crashing, or an update was paused on request.
+    - `up SERVICE` removes nothing, so it may wait for a service that has the same volume under its previous name.
     """
 
     name = "repairs are possible"
@@ -34,13 +36,14 @@ class RepairsArePossible(PromiseChecker):
         self._turned_off: set[str] = set()
         """The servers that were working when the operator turned them off."""
         self._returning: set[str] = set()
-        self._scheduled: set[str] = set()
-        """The cron services that a successful deployment has had."""
+        self._scheduled: dict[str, float] = {}
+        """By cron service that a successful deployment has had, and that has not been turned off since: from when."""
         self._is_paused = False
 
     def note_change(self, change: OperatorChange) -> None:
         self._latest, self._returning = change, set()
-        self._scheduled &= change.wanted.images.keys()
+        active = change.wanted.images.keys() - change.wanted.turned_off
+        self._scheduled = {cron: since_s for cron, since_s in self._scheduled.items() if cron in active}
         if change.verb == "pause":
             self._is_paused = True
         elif change.verb == "deploy" and not change.subjects:
@@ -63,6 +66,8 @@ class RepairsArePossible(PromiseChecker):
     def note_verdict(self, change: OperatorChange) -> None:
         if change is not self._latest or self.world.disturbed_s >= change.began_s - FAULT_ECHO_S:
             return
+        if change.verb == "deploy" and change.subjects and self._has_predecessor(change):
+            return
         assert change.verdict is not None
         said = f"{change.verdict['state']}: {change.verdict['message']}"
         problems = [
@@ -73,7 +78,12 @@ class RepairsArePossible(PromiseChecker):
         if change.is_release and not change.verdict["is_final"] and not self._is_paused:
             self.require(self._is_anything_moving(), f"nothing can move, but the {change.verb} is still {said}")
         if change.verb == "deploy" and change.has_succeeded:
-            self._scheduled |= {service for service in change.images if role_of(service) == CRON}
+            crons = [service for service in change.images if role_of(service) == CRON]
+            self._scheduled = dict.fromkeys(crons, change.began_s) | self._scheduled
+
+    def _has_predecessor(self, change: OperatorChange) -> bool:
+        roles = [role_of(service) for service in change.subjects]
+        return any(run.role in roles and run.service not in change.subjects for run in self.world.containers)
 
     def _must_succeed(self, change: OperatorChange) -> bool:
         world = self.world
@@ -135,16 +145,23 @@ class RepairsArePossible(PromiseChecker):
         return any(not run.program.is_sound or run.started_s > world.now_s - 30 for run in recent)
 
     def find_debt(self) -> str:
-        change, world = self._latest, self.world
+        change = self._latest
         if change is None:
             return ""
-        working = {run.service for run in world.list_working()}
+        working = {run.service for run in self.world.list_working()}
         for service in sorted(self._returning - working):
-            servers = [need.needed for need in change.wanted.list_needs(service) if role_of(need.needed) in SERVERS]
-            if working.issuperset(servers):
+            if working.issuperset(_list_needed_servers(service, change)):
                 return f"{service} was turned off and on, and has not returned"
-        if change.verb == "run" and change.subjects[0] in self._scheduled:
-            [service] = change.subjects
-            if not any(run.service == service and run.ended_s >= change.began_s for run in world.runs.values()):
-                return f"the cron service {service} has not run"
-        return ""
+        if change.verb != "run" or change.subjects[0] not in self._scheduled:
+            return ""
+        [cron] = change.subjects
+        runs = [
+            run for run in self.world.runs.values() if run.service == cron and run.started_s > self._scheduled[cron]
+        ]
+        may_wait = not runs and not working.issuperset(_list_needed_servers(cron, change))
+        has_run = any(run.ended_s >= change.began_s for run in runs)
+        return "" if may_wait or has_run else f"the cron service {cron} has not run"
+
+
+def _list_needed_servers(service: str, change: OperatorChange) -> list[str]:
+    return [need.needed for need in change.wanted.list_needs(service) if role_of(need.needed) in SERVERS]
