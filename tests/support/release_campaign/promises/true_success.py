@@ -18,7 +18,10 @@ SILENCE_S = 15.0
 class SuccessIsTrue(PromiseChecker):
     """Compares verdicts and the status with the containers, and with what visitors get.
 
-    Exceptions: a cron service need not have run, and a verdict that a later change has overtaken is not judged.
+    Exceptions:
+    - A cron service need not have run.
+    - A replica of another version may still be finishing its start, without clients.
+    - A verdict is not judged once a later change has overtaken it.
     """
 
     name = "success is true"
@@ -60,7 +63,8 @@ class SuccessIsTrue(PromiseChecker):
             self.require(
                 is_recent or has_completed, f"{change.verb} has succeeded, but {service} does not serve {image}"
             )
-            others = {other.image for other in self.world.containers if other.service == service} - {image}
+            ready = [other for other in self.world.containers if other.is_ready]
+            others = {other.image for other in ready if other.service == service} - {image}
             self.require(is_disturbed or not others, f"{change.verb} has succeeded, but {service} runs other images")
 
     def find_debt(self) -> str:
