@@ -286,6 +286,8 @@ class Rules(IntEnum):
     """Services record which version may run, as the leader has decided (`admission/gate.py`)."""
     FAILURES_ARE_FINAL = 20
     """A release records which services it retries, and which had failed before the next (`releases/failures.py`)."""
+    COMMANDS_CAN_USE_NEW_IMAGES = 20
+    """A one-off command can have an image and variables that are not deployed (`services/temporary.py`)."""
 
 
 def needing(rules: Rules, *names: str) -> dict[str, Rules]:

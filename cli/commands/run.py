@@ -19,7 +19,7 @@ from ..client.lookups import current_project, find_service
 from ..client.replica_names import started_replica
 from ..client.stated_project import stated_project, stated_sources
 from ..client.suggestions import suggest_name
-from ..errors import Invalid, failed_by
+from ..errors import Failed, Invalid, failed_by
 from ..output.printing import Answer
 from ..stop_signals import Stopped, signals_raise
 from ..wrapping import echo_wrapped
@@ -41,6 +41,12 @@ from .exec import run_command, with_command_options, without_separator
     multiple=True,
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="Set the environment variables in this file.",
+)
+@click.option(
+    "--from-file",
+    "is_from_file",
+    is_flag=True,
+    help="Take the image and the variables from the Compose file, and build the image if needed.",
 )
 @click.option("--no-deps", is_flag=True, help="Do not warn of stopped dependencies. They are never started.")
 @click.option(
@@ -65,26 +71,33 @@ def run(
     timeout: int,
     entrypoint: str | None,
     env_files: tuple[Path, ...],
+    is_from_file: bool,
     no_deps: bool,
     **options: Any,
 ) -> None:
     """Run a one-off command in a temporary replica of a service.
 
-    The replica has the service's image, environment, secrets, volumes and networks, but gets no requests from clients.
-    It is removed afterwards. Without COMMAND, it runs the service's own command. Exits with the command's exit code.
+    The replica has the deployed service's image, environment, secrets, volumes and networks, but gets no requests from
+    clients. It is removed afterwards. Without COMMAND, it runs the service's own command. Exits with the command's exit
+    code.
 
     \b
     raftyard run web -- ./manage.py migrate
     """
-    spec = _read_spec(client, service)
+    deployed = _read_service(client, service)
+    spec = deployed["spec"]
     prefix, command = _choose_command(spec, entrypoint, without_separator(command))
     options["env"] = (*_read_variables(env_files), *options["env"])
     if not no_deps:
         _warn_of_stopped_dependencies(client, spec)
+    changes = _consult_file(client, deployed, is_from_file=is_from_file)
     try:
         with signals_raise():
-            made = client.ask("POST", f"services/{service}/temporary")["name"]
+            temporary = client.ask("POST", f"services/{service}/temporary", changes)
+            made = temporary["name"]
             try:
+                if changes:
+                    _check_changes_applied(temporary["spec"], changes)
                 task = started_replica(client, made, timeout)
                 code = run_command(client, task, command, entrypoint=prefix, **options)
             finally:
@@ -94,9 +107,9 @@ def run(
     raise click.exceptions.Exit(code)
 
 
-def _read_spec(client: Client, service: str) -> Answer:
+def _read_service(client: Client, service: str) -> Answer:
     try:
-        return dict(client.service(service)["spec"])
+        return dict(client.service(service))
     except NotFound as error:
         stated = stated_project()
         if stated or current_project():
@@ -107,6 +120,33 @@ def _read_spec(client: Client, service: str) -> Answer:
             unknown.command, unknown.hint = "", f"if it is in the Compose file, first run: {first}"
             raise failed_by(unknown) from None
         raise
+
+
+def _consult_file(client: Client, service: Answer, *, is_from_file: bool) -> Answer | None:
+    """Return the image and the variables that replace the deployed ones. Without `--from-file`, there are none, and
+    another image in the file gets a warning."""
+    project = stated_project() or current_project()
+    if service.get("stack") != project:
+        if is_from_file:
+            advice = "run it in the project's directory, or write -f and -p before `run`"
+            raise Invalid(f"--from-file needs the Compose file of {service['name']}; {advice}")
+        return None
+    from ..stacks import file_version  # Other commands start faster without it.
+
+    if is_from_file:
+        return file_version.read_image_and_variables(client, service)
+    file_version.warn_of_other_image(client, service)
+    return None
+
+
+def _check_changes_applied(spec: Answer, changes: Answer) -> None:
+    """Raise Failed if the server has ignored the image or the variables, as versions before 0.8 do."""
+    shown, wanted = spec.get("env", {}), changes["env"]
+    has_variables = shown.keys() == wanted.keys() and all(
+        value == wanted[name] or HIDDEN in value for name, value in shown.items()
+    )
+    if spec.get("image", "") != changes["image"] or not has_variables:
+        raise Failed("the server is too old for --from-file, so nothing was run; upgrade it")
 
 
 def _choose_command(

@@ -278,6 +278,17 @@ class TestDeploying:
         ):
             assert server.ask(self.ci, "POST", "/clusters/0/plan", plan).status_code == 403, plan
 
+    def test_it_only_runs_commands_in_images_that_it_could_deploy(self, server: Server) -> None:
+        services = {"web": {"image": "web:1"}, "agent": {"image": "agent:1", "privileged": True}}
+        assert server.ask("secret", "PUT", "/clusters/0/stacks/shop", {"services": services}).status_code == 200
+        runner, runs = server.token("runner", "deploy:shop", "exec"), "/clusters/0/services/shop_{}/temporary"
+        assert server.ask(runner, "POST", runs.format("web"), {"image": "web:2"}).json["spec"]["image"] == "web:2"
+        for change in ({"image": "agent:2"}, {"env": {"LD_PRELOAD": "/tmp/own.so"}}):
+            refused = server.ask(runner, "POST", runs.format("agent"), change)
+            assert refused.status_code == 403 and "needs the right admin" in refused.text
+            assert server.ask("secret", "POST", runs.format("agent"), change).status_code == 201
+        assert server.ask(server.token("shell", "exec"), "POST", runs.format("web"), {"image": "a"}).status_code == 403
+
     def test_with_the_right_to_run_commands_it_does_so_in_its_own_stack(self, server: Server) -> None:
         self.put(server, {})
         server.run(10)

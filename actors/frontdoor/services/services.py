@@ -180,7 +180,9 @@ class Services(Part):
     def create_temporary(self, request: CreateTemporaryService) -> Promise[ServiceDetail]:
         """Create a service for a single command. The answer is the service."""
         name = f"{request.service[:MAX_SOURCE_LENGTH]}-run-{self._door.context.random.getrandbits(32):08x}"
-        command = commands.CreateTemporaryService(name=name, source=request.service)
+        command = commands.CreateTemporaryService(
+            name=name, source=request.service, image=request.image, env=request.env
+        )
         return self._read_service(request.service).then(lambda _: self._send(command, request.by))
 
     def _send(

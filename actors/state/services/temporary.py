@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import msgspec
 
+from ..access import admin_changes
 from ..specs.containers import Healthcheck
+from ..specs.redaction import with_credentials_of
 from ..specs.service import TEMPLATE, TEMPORARY, RestartPolicy, ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
@@ -34,14 +36,40 @@ def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryServ
         raise Refused("exists", f"there is a service {command.name} already; try again")
     if source.spec.cluster is not None:
         raise Refused("invalid", f"the replicas of {command.source} are nodes of a cluster; choose another service")
+    spec = _change_source_spec(source.spec, command)
+    if spec != source.spec:
+        _check_as_deployment(tables, change, source, spec)
+        spec = with_credentials_of(spec, source.spec, tables.rules)
     service = tables.add_service(command.name)
     service.stack, service.declared_volumes = source.stack, source.declared_volumes
-    service_commands.set_spec(tables, change, service, spec_beside(source.name, source.spec))
+    service_commands.set_spec(tables, change, service, spec_beside(source.name, spec))
     admit(tables, service, service.template)
     image = dict((source.kept_image, *source.images)).get(source.template)
-    if image:
+    if image and not command.image:
         service.pin(service.template, image)
     return Outcome(services=True, version=service.version)
+
+
+def _change_source_spec(spec: ServiceSpec, command: c.CreateTemporaryService) -> ServiceSpec:
+    """Give a spec the image and the variables of the command, if that has any."""
+    if command.image:
+        is_local = command.image.startswith("sha256:")
+        pull_policy = "missing" if is_local else spec.pull_policy
+        spec = msgspec.structs.replace(spec, image=command.image, pull_policy=pull_policy)
+    if command.env is not None:
+        unset = tuple([name for name in spec.engine_options.unset_env if name not in command.env])
+        options = msgspec.structs.replace(spec.engine_options, unset_env=unset)
+        spec = msgspec.structs.replace(spec, env=command.env, engine_options=options)
+    return spec
+
+
+def _check_as_deployment(tables: ClusterTables, change: Change, source: Service, spec: ServiceSpec) -> None:
+    """Raise Refused unless the author could deploy this spec in place of the source's."""
+    service_commands.check_spec(tables, c.PutService(name=source.name, spec=spec))
+    if change.is_limited:
+        deployed = [other for other in tables.services.of_stack(source.stack) if not is_temporary(other.spec)]
+        wanted = {other.name: other.spec for other in deployed} | {source.name: spec}
+        admin_changes.check_deployment(deployed, wanted, tables.rules)
 
 
 def waits_for_time(service: Service, now_ms: int) -> bool:

@@ -64,6 +64,7 @@ NEWER: dict[str, Rules] = {
     **needing(Rules.ACCESS_IS_STORED, "RemoveToken", "CreateToken.proof_key", "ReplaceToken.proof_key"),
     **needing(Rules.VOLUMES_HAVE_BACKUPS, "StartBackupJob", "EndBackupJob", "RestoreVolume", "Snapshot"),
     "CreateTemporaryService": Rules.CHANNELS,
+    **needing(Rules.COMMANDS_CAN_USE_NEW_IMAGES, "CreateTemporaryService.image", "CreateTemporaryService.env"),
     **needing(Rules.PROBLEMS_ARE_SENT, "AddReceiver", "RemoveReceiver", "TellProblems", "ToldProblem"),
     "ReportDelivery": Rules.PROBLEMS_ARE_SENT,
     "RecordDirectory": Rules.DIRECTORIES_ARE_DATA,
@@ -338,6 +339,9 @@ class CreateTemporaryService(msgspec.Struct, frozen=True, kw_only=True, array_li
     source: str
     at_ms: int = 0
     """As in PutService."""
+    image: str = ""
+    env: dict[str, str] | None = None
+    """If given, `image` and `env` replace the source's."""
 
 
 class ScaleService(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="scale-service"):

@@ -104,7 +104,7 @@ class ImageDelivery:
         if not self.platform:
             self._check_without_upload(name)
             return name
-        plan = self._await_plan(name, image, _known_id(image))
+        plan = self._await_plan(name, image, known_id(image))
         if plan["is_named"]:
             self.shared_builds[name] = self._name_exactly(name, image)
             return name
@@ -116,8 +116,8 @@ class ImageDelivery:
                     raise _refuse_platform(name, image, service, platform)
                 return name  # Its registry may have it for other platforms.
             image = other
-            plan = self._await_plan(name, other, _known_id(other))
-        id = _known_id(image)
+            plan = self._await_plan(name, other, known_id(other))
+        id = known_id(image)
         if plan["is_present"] or (id and self._options.is_preview):
             return id
         return self._upload(name, image, service)
@@ -190,7 +190,7 @@ class ImageDelivery:
         return cast("UploadPlan", self._client.ask("POST", f"stacks/{self._stack}/uploads/plan", question))
 
 
-def _known_id(image: dict[str, Any]) -> str:
+def known_id(image: dict[str, Any]) -> str:
     """Return the digest of an image's configuration, or an empty string if that can only be learned from its
     archive."""
     if not is_in_containerd(image):

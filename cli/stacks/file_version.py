@@ -1,0 +1,80 @@
+"""Tells `raftyard run` what the project's files say about a service, which may differ from what is deployed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from raftyard.actors.errors import InvalidRequest
+from raftyard.actors.parsing.compose.document import read_stack
+from raftyard.actors.parsing.printable import printable
+from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.services import name_images
+from raftyard.actors.runtimes.containers.images.names import with_tag
+from raftyard.api.client import Client
+from raftyard.projects.images.delivery import DeliveryOptions, ImageDelivery, known_id
+from raftyard.projects.local_engine import find_local_engine
+from raftyard.projects.server_facts import deployed_services
+from raftyard.projects.service_choice import ServiceChoice, load_chosen
+
+from ..client.stated_project import stated_sources
+from ..wrapping import echo_wrapped
+from .deployment_request import Deployment
+from .file_messages import echo_note, naming
+from .reading import read_project
+
+
+def read_image_and_variables(client: Client, service: Mapping[str, Any]) -> dict[str, Any]:
+    """Prepare a service as `up --no-deps` would, including its build, and return its `image` and `env`. Raises Failed
+    and RaftyardError."""
+    stack, sources = service["stack"], stated_sources()
+    deployment = Deployment(sources=sources, name=stack, is_up=True, choice=_choose_only(service))
+    document, _ = read_project(client, deployment, deployed_services(client, stack), echo_note)
+    with naming(sources.label, sources):
+        client.ask("POST", "plan", {"stack": {"name": stack, "document": document}})  # It fails if `up` would.
+    read = read_stack(stack, document)
+    spec = dict(read.services)[service["name"]]
+    return {"image": read.networking.findings.builds.get(spec.image, spec.image), "env": spec.env}
+
+
+def warn_of_other_image(client: Client, service: Mapping[str, Any]) -> None:
+    """Warn if the project's files give a service another image than the deployed one, as Docker Compose would use
+    that."""
+    stack, choice = service["stack"], _choose_only(service)
+    try:
+        document = load_chosen(stated_sources(), stack, choice).document
+    except (WrongFile, InvalidRequest):
+        return  # The deployed version needs no file.
+    name_images(document, stack)
+    wanted = str(document["services"][choice.names[0]].get("image") or "")
+    if wanted and (difference := _describe_difference(client, service, wanted)):
+        advice = "to use the file's image and variables, add --from-file"
+        echo_wrapped(printable(f"warning: {difference}; {advice}"), err=True)
+
+
+def _choose_only(service: Mapping[str, Any]) -> ServiceChoice:
+    return ServiceChoice((service["name"].removeprefix(f"{service['stack']}_"),), with_dependencies=False)
+
+
+def _describe_difference(client: Client, service: Mapping[str, Any], wanted: str) -> str:
+    """Say how the deployed image differs from the one that the file names. Empty if they are the same."""
+    deployed = service["spec"].get("image", "")
+    if with_tag(deployed) == with_tag(wanted):
+        # A build or a pull may have given the name to another image.
+        engine, pinned = find_local_engine(client), service.get("pinned_image", "")
+        image = engine.find_image(wanted) if engine and pinned else {}
+        if not image or _shorten(pinned) in map(_shorten, (image["Id"], *(image.get("RepoDigests") or ()))):
+            return ""
+        return f"this runs the deployed image {_shorten(pinned)}, but {wanted} is now {_shorten(image['Id'])}"
+    if deployed.startswith("sha256:"):
+        # An upload has no name, so only this machine's image can show that it is the same.
+        local = ImageDelivery(client, service["stack"], DeliveryOptions(is_preview=True)).inspect_image(wanted)
+        if local is not None and known_id(local) == deployed:
+            return ""
+        deployed = _shorten(deployed)
+    return f"this runs the deployed image {deployed}, but the file names {wanted}"
+
+
+def _shorten(exact_image: str) -> str:
+    """Abbreviate an ID or a digest, as Docker does."""
+    return exact_image.rpartition("sha256:")[2][:12]

@@ -1,0 +1,95 @@
+"""`raftyard run` uses the deployed version, says if the file has another one, and takes that with `--from-file`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from served_simulation import served_simulation
+
+from raftyard.actors.requests import CreateTemporaryService, OpenChannel
+
+pytestmark = pytest.mark.slow
+
+FILE = """
+name: shop
+services:
+  web:
+    image: shop:${TAG}
+    environment: {COLOR: "${COLOR}", API_KEY: key-0123456789}
+"""
+
+
+@pytest.fixture
+def served(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("compose.yaml").write_text(FILE)
+    Path(".env").write_text("TAG=1\nCOLOR=blue\n")
+    with served_simulation() as served:
+        assert served.run("up").exit_code == 0
+        yield served
+
+
+def run(served, *options: str):
+    """Run `env`, and return the result with the image and color of each temporary service that got the command."""
+    created, used, ask = [], [], served.ask_later
+
+    def note_used(actor, message, **settings):
+        answer = ask(actor, message, **settings)
+        if isinstance(message, CreateTemporaryService):
+            spec = answer.result()["spec"]
+            created.append(f"{spec['image']} {spec['env']['COLOR']}")
+        if isinstance(message, OpenChannel):
+            used.extend(created)
+        return answer
+
+    served.ask_later = note_used
+    return served.run("run", "-T", *options, "web", "env"), used
+
+
+def test_an_unchanged_file_gets_no_warning(served):
+    result, used = run(served)
+    assert (result.exit_code, result.stderr, used) == (0, "", ["shop:1 blue"])
+
+
+def test_another_image_in_the_file_is_only_used_on_request(served):
+    Path(".env").write_text("TAG=2\nCOLOR=red\n")
+    result, used = run(served)
+    assert "deployed image shop:1, but the file names shop:2" in result.stderr and "--from-file" in result.stderr
+    assert used == ["shop:1 blue"]
+
+    result, used = run(served, "--from-file")
+    assert (result.stderr, used) == ("", ["shop:2 red"])
+    assert served.client.service("shop_web")["spec"]["image"] == "shop:1"
+
+
+def test_a_broken_file_only_stops_a_command_that_needs_it(served):
+    Path("compose.yaml").write_text("name: shop\nservices: {web: {image: 'shop:2', ports: [nonsense]}}")
+    assert run(served)[0].exit_code == 0
+    result, used = run(served, "--from-file")
+    assert result.exit_code == 2 and not used
+
+
+def test_an_unset_variable_is_refused_as_in_a_deployment(served):
+    Path(".env").write_text("TAG=2\n")
+    result, used = run(served, "--from-file")
+    assert "COLOR: used in env.COLOR of shop_web" in result.stderr and not used
+
+
+def test_the_option_needs_the_project(served, monkeypatch, tmp_path_factory):
+    monkeypatch.chdir(tmp_path_factory.mktemp("elsewhere"))
+    assert "needs the Compose file of shop_web" in served.run("run", "--from-file", "shop_web", "env").stderr
+
+
+def test_nothing_runs_if_an_older_server_ignores_the_option(served):
+    Path(".env").write_text("TAG=2\nCOLOR=blue\n")
+    ask = served.ask_later
+
+    def ask_without_changes(actor, message, **options):
+        if isinstance(message, CreateTemporaryService):
+            message = CreateTemporaryService(service=message.service, by=message.by)
+        return ask(actor, message, **options)
+
+    served.ask_later = ask_without_changes
+    result, used = run(served, "--from-file")
+    assert "too old for --from-file" in result.stderr and not used
