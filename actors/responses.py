@@ -885,10 +885,13 @@ class Danger(TypedDict):
     kind: str
     """`service-removed`, `data-left`, `data-deleted`, `starts-empty`, `other-data`, `second-writer`, `older-database`,
     `older-program`, `job-returns`, `earlier-settings`, `backups-removed`, `copies-removed`, `replicas-stop`,
-    `domain-removed`, `domain-opened`, `guard-removed`, `credential-removed`, `older-credential`, `default-credential`,
-    `tie-removed`, `direct-ports-removed`, `port-opened`, `local-port-opened`, `visitors-trusted`, `network-edited` or
-    `networks-replaced`. `more` counts the dangers after the first 100. New versions can add kinds."""
+    `domain-removed`, `domain-opened`, `guard-removed`, `credential-removed`, `older-credential`, `older-password`,
+    `default-credential`, `tie-removed`, `direct-ports-removed`, `port-opened`, `local-port-opened`, `visitors-trusted`,
+    `network-edited` or `networks-replaced`. `more` counts the dangers after the first 100. New versions can add
+    kinds."""
     service: str
+    services: NotRequired[list[str]]
+    """If several services have this danger: all of them, beginning with `service`."""
     sentence: str
     is_deleted: NotRequired[bool]
     """Whether the data that it concerns is deleted, at once or after seven days."""

@@ -33,7 +33,7 @@ def list_dangers(state: ClusterState, proposal: Proposal) -> list[Danger]:
     for danger in dangers:
         if needs_confirm(proposal, danger):
             danger["needs_confirm"] = True
-    return _shorten(dangers)
+    return _shorten(_merge_alike(dangers))
 
 
 def _compare_sides(sides: Sides) -> Iterator[Danger]:
@@ -72,6 +72,21 @@ def _compare_with_old_release(sides: Sides, old: Former) -> Iterator[Danger]:
     if fields := " and ".join(field for field in ("image", "volumes", "backups") if field in differences):
         sentence = f"{old.name} has data, which is not rolled back, and returns to its earlier {fields}."
         yield old.danger("earlier-settings", sentence)
+
+
+def _merge_alike(dangers: list[Danger]) -> list[Danger]:
+    """Make one danger of those that only differ in the name of their service."""
+    groups: dict[tuple[object, ...], list[Danger]] = {}
+    for danger in dangers:
+        other_words = [word for word in danger["sentence"].split() if word.rstrip(".,:") != danger["service"]]
+        groups.setdefault((danger["kind"], danger.get("is_deleted"), *other_words), []).append(danger)
+    merged = []
+    for first, *alike in groups.values():
+        if others := [danger["service"] for danger in alike]:
+            first["services"] = [first["service"], *others]
+            first["sentence"] += f" The same applies to {', '.join(others)}."
+        merged.append(first)
+    return merged
 
 
 def _shorten(dangers: list[Danger]) -> list[Danger]:

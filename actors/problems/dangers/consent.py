@@ -2,8 +2,9 @@
 
 - Terminals and the dashboard ask about every danger, because somebody is there to answer.
 - Without them, a change that the user has written goes ahead, and the answer lists its dangers.
-- A rollback is our choice, not the user's. So the server refuses it without `confirm` if it could cost data, or open
-  access. A return to a numbered release may go back a long way, and is refused for more reasons.
+- A rollback is our choice, not the user's. So the server refuses it without `confirm` if it could cost data, open
+  access, or lock clients out of a database. A return to a numbered release may go back a long way, and is refused for
+  more reasons.
 
 Automatic rollbacks are not affected: `scheduling/replacement.py` only allows them where they are safe, or asked for.
 """
@@ -24,6 +25,7 @@ _OPENS_ACCESS = (
     "guard-removed",
     "credential-removed",
 )
+_LOCKS_CLIENTS_OUT = ("older-password",)
 _MAY_BE_OUTDATED = ("older-program", "older-credential", "earlier-settings", "service-removed")
 
 
@@ -32,7 +34,7 @@ def needs_confirm(proposal: Proposal, danger: Danger) -> bool:
     if not proposal.is_rollback:
         return False
     kind = danger["kind"]
-    if kind in _COSTS_DATA or kind in _OPENS_ACCESS or danger.get("is_deleted"):
+    if kind in (*_COSTS_DATA, *_OPENS_ACCESS, *_LOCKS_CLIENTS_OUT) or danger.get("is_deleted"):
         return True
     return proposal.action == "numbered-rollback" and kind in _MAY_BE_OUTDATED
 

@@ -8,6 +8,7 @@ from operator import attrgetter
 
 from ...responses import Danger
 from ...state.specs.credentials import HIDDEN, names_credential, places_in
+from ...state.specs.databases.files import is_database_server
 from ...state.specs.service import ServiceSpec
 from ...state.specs.texts import texts_of
 from .sides import Former, Sides
@@ -17,6 +18,8 @@ Credentials = dict[tuple[str, ...], list[str]]
 
 _NO_GUARDS = ("backups", "domains", "healthcheck", "logging", "volumes", "engine_options")
 """The fields from which removing a credential either lets nobody in, or is reported as a separate danger."""
+_PASSWORD = re.compile("PASS|AUTH")
+"""Matches the variables that give a database its password, such as `POSTGRES_PASSWORD` and `NEO4J_AUTH`."""
 _select_fields = attrgetter(
     *_NO_GUARDS, "env", "labels", "container_labels", "command", "entrypoint", "configs", "secrets"
 )
@@ -36,13 +39,49 @@ def compare_credentials(sides: Sides, old: Former, successor: str) -> Iterator[D
         if len(after.get(key, ())) < len(before.get(key, ())) and _is_guard(key)
         if not remaining.issuperset(before[key])  # Otherwise it has moved, for example into a secret.
     ]
-    if removed:
-        sentence = f"{successor} loses credentials, so it may let everyone in: {_name_places(removed)}."
+    if lost := [key for key in removed if not _is_unused_addition(sides, old, key)]:
+        sentence = f"{successor} loses credentials, so it may let everyone in: {_name_places(lost)}."
         yield old.danger("credential-removed", sentence)
+    if not sides.proposal.is_rollback:
+        return
     older = [key for key in changed if key not in removed]
-    if older and sides.proposal.is_rollback:
+    if rotated := [key for key in older if _is_rotated_password(sides, old, key)]:
+        sentence = (
+            f"The database {successor} returns to an earlier password, although a release has worked with the newer "
+            f"one. Its data is not rolled back, so clients may be unable to log in: {_name_places(rotated)}."
+        )
+        yield old.danger("older-password", sentence)
+    if older := [key for key in older if key not in rotated]:
         sentence = f"{successor} returns to earlier credentials, which may no longer be valid: {_name_places(older)}."
         yield old.danger("older-credential", sentence)
+
+
+def _is_unused_addition(sides: Sides, old: Former, key: tuple[str, ...]) -> bool:
+    """Check whether a deployment that undoes itself has added this credential, and it has kept nobody out since."""
+    if sides.proposal.action != "undo":
+        return False
+    replaced = sides.past.find_replaced(old.name)
+    if replaced is not None and key in _list_credentials(replaced.spec):
+        return False
+    return not sides.past.has_served_clients(old.name)
+
+
+def _is_rotated_password(sides: Sides, old: Former, key: tuple[str, ...]) -> bool:
+    """Check whether this is a database's own password, and a release has worked with its present value."""
+    if not (old.spec.standbys or is_database_server(old.spec)) or not _is_own_password(old.spec, key):
+        return False
+    present = _list_credentials(old.spec).get(key)
+    return any(_list_credentials(version.spec).get(key) == present for version in sides.past.list_proven(old.name))
+
+
+def _is_own_password(database: ServiceSpec, key: tuple[str, ...]) -> bool:
+    """Tell the passwords of a database from its other credentials, such as the key of its archive."""
+    place = key[0]
+    if place.startswith("env."):
+        return bool(_PASSWORD.search(place))
+    if any(secret.target == place for secret in database.secrets):
+        return any(_PASSWORD.search(name) and value.endswith(place) for name, value in database.env.items())
+    return place == "command"
 
 
 def _is_guard(key: tuple[str, ...]) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...state.machine import ClusterState
+from ...state.releases.departure_choice import seems_to_listen
 from ...state.releases.reading import Timeline
 from ...state.tables import exit_history
 from ...state.tables.releases import ReleaseHistory, subject_of
@@ -39,6 +40,28 @@ class Past:
     def list_started(self, name: str) -> list[Version]:
         """List the versions of a service that have started, oldest first."""
         return [version for version in self.list_versions(name) if self._has_started(name, version)]
+
+    def list_proven(self, name: str) -> list[Version]:
+        """List the versions of a service that were part of a release that worked."""
+        timeline = self._timeline
+        if timeline is None:
+            return []
+        worked = [release for release in timeline.releases if timeline.judge_release(release) == "worked"]
+        versions = [timeline.versions_in(release).get(name) for release in worked]
+        return [version for version in versions if version is not None]
+
+    def find_replaced(self, name: str) -> Version | None:
+        """Find the version that a service had before the newest release."""
+        earlier = self._history.releases[:-1]
+        return self._history.versions_in(earlier[-1]).get(name) if earlier else None
+
+    def has_served_clients(self, name: str) -> bool:
+        """Check whether a service listens, and its current version has started without failing."""
+        service, versions = self._services.get(name), self.list_versions(name)
+        if service is None or service.spec.is_job or not versions:
+            return False
+        listens = bool(service.spec.domains) or seems_to_listen(service, [*self._services.values()])
+        return listens and not versions[-1].has_failed and self._has_started(name, versions[-1])
 
     def is_in_newest_release(self, name: str) -> bool:
         """Check whether a service is still in the file, even if a command such as `down` has removed it."""

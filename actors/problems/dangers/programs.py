@@ -31,6 +31,8 @@ def _is_returning_job(sides: Sides, name: str, spec: ServiceSpec) -> bool:
     if not sides.proposal.is_rollback:
         # Whoever deploys the same file again after `down` expects its jobs to run.
         return not past.is_in_newest_release(name) and bool(past.list_versions(name))
+    if sides.proposal.action == "undo" and spec.is_cron:
+        return False  # It was on its schedule until a moment ago.
     is_meant_to_repeat = spec.is_cron or bool(spec.pre_start_of)
     undoes_removal = not sides.before or sides.proposal.service in (name, spec.pre_start_of or name)
     return not (is_meant_to_repeat and undoes_removal and past.is_in_newest_release(name))

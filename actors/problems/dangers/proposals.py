@@ -13,6 +13,9 @@ from ...state.releases.plans import Rollback
 from ...state.specs.service import ServiceSpec
 from ...state.values.releases import REMOVED
 
+Action = Literal["deployment", "removal", "rollback", "numbered-rollback", "undo"]
+"""With `undo`, a deployment that has failed rolls back its own release."""
+
 
 class Proposal(msgspec.Struct, frozen=True, kw_only=True):
     """A change that has not been made yet. Services that are neither in `specs` nor in `removes` stay as they are."""
@@ -20,7 +23,7 @@ class Proposal(msgspec.Struct, frozen=True, kw_only=True):
     stack: str
     service: str = ""
     """Empty if the change concerns the whole stack."""
-    action: Literal["deployment", "removal", "rollback", "numbered-rollback"] = "deployment"
+    action: Action = "deployment"
     specs: Mapping[str, ServiceSpec] = {}
     removes: frozenset[str] = frozenset()
     keeps_replicas: frozenset[str] = frozenset()
@@ -34,7 +37,7 @@ class Proposal(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_rollback(self) -> bool:
-        return self.action in ("rollback", "numbered-rollback")
+        return self.action in ("rollback", "numbered-rollback", "undo")
 
 
 def propose_deployment(state: ClusterState, deployment: StackPlanRequest) -> Proposal:
@@ -63,11 +66,16 @@ def propose_service(state: ClusterState, change: ServicePlanRequest) -> Proposal
 def propose_rollback(rollback: Rollback, *, is_numbered: bool = False) -> Proposal:
     """Describe a rollback. It `is_numbered` if the user has named its release."""
     command = rollback.command
+    action: Action = "rollback"
+    if is_numbered:
+        action = "numbered-rollback"
+    elif command.kind == "on-failure":
+        action = "undo"
     specs = {definition.name: definition.spec for definition in command.services}
     return Proposal(
         stack=command.stack,
         service=command.service,
-        action="numbered-rollback" if is_numbered else "rollback",
+        action=action,
         specs=specs,
         removes=frozenset(name for name, fields in rollback.changes.items() if fields == REMOVED),
         keeps_replicas=frozenset(command.keeps_replicas if command.is_whole_stack else specs),

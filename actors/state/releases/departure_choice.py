@@ -93,7 +93,7 @@ def choose_leavers(
         if _may_be_needed(timeline, service, specs) and (can_stop(service) or not obstacles):
             candidate = Candidate(
                 leaver=Leaver(name=service.name, obstacles=obstacles),
-                seems_to_listen=_was_kept_as_listener(service) or _seems_to_listen(service, services),
+                seems_to_listen=_was_kept_as_listener(service) or seems_to_listen(service, services),
                 has_ports=bool(service.spec.ports),
                 has_heirs=any(share_addresses(service.spec, spec) for spec in specs.values()),
                 as_worker=_keep_worker(tables, service, specs, obstacles),
@@ -171,7 +171,8 @@ def _list_obstacles(timeline: Timeline, service: Service, specs: Mapping[str, Se
     return tuple(obstacles)
 
 
-def _seems_to_listen(service: Service, services: list[Service]) -> bool:
+def seems_to_listen(service: Service, services: list[Service]) -> bool:
+    """Guess from the specs of a stack whether one of its services listens on a port."""
     spec = service.spec
     if spec.ports or spec.expose or spec.cluster is not None or find_database(spec.image):
         return True

@@ -81,7 +81,8 @@ class OperatorChange:
 
     def list_dangers(self, role: str) -> list[str]:
         """List the kinds of the dangers that the plan names for a role."""
-        return [danger["kind"] for danger in self.plan.get("dangers", ()) if role_of(danger["service"]) == role]
+        dangers = self.plan.get("dangers", ())
+        return [found["kind"] for found in dangers if role in map(role_of, found.get("services", [found["service"]]))]
 
     def has_consent(self, role: str, kinds: tuple[str, ...]) -> bool:
         """Check that the operator was warned, and has either written the change or confirmed it."""

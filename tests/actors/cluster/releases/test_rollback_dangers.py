@@ -46,6 +46,7 @@ def kinds_of(answer):
 
 
 PASSWORD = {"environment": {"POSTGRES_PASSWORD": "hunter1"}}
+ROTATED = {"environment": {"POSTGRES_PASSWORD": "hunter2"}}
 HISTORIES = {
     "code": ([db() | web(), db() | web("web:2")], ""),
     "database": ([db(), db("postgres:16")], "older-database!"),
@@ -68,7 +69,10 @@ HISTORIES = {
     "domain": ([web(**{"x-raftyard": {"domains": ["shop.localhost"]}}), web()], "domain-opened!"),
     "password": ([db(), db(**PASSWORD)], "credential-removed!"),
     "option": ([web(command="redis-server"), web(command="redis-server --requirepass hunter1")], "credential-removed!"),
-    "rotated": ([db(**PASSWORD), db(environment={"POSTGRES_PASSWORD": "hunter2"})], "older-credential"),
+    "rotated": ([db(**PASSWORD), db(**ROTATED)], "older-password!"),
+    "failed rotation": ([db(**PASSWORD) | web(), db(**ROTATED) | web("web:2", **CRASHES)], "older-credential"),
+    "client's password": ([web(**PASSWORD), web(**ROTATED)], "older-credential"),
+    "database's key": ([db(environment={"S3_SECRET": f"hunter{n}"}) for n in (1, 2)], "older-credential"),
 }
 
 
@@ -98,6 +102,35 @@ def test_the_rollback_of_one_service_has_the_same_dangers(sim, history, target):
     with pytest.raises(StepFailed, match="send `confirm`"):
         sim.ask(r.RollBackService(service="shop_db", **target), "roll back")
     assert kinds_of(sim.ask(r.RollBackService(service="shop_db", confirm=True, **target), "roll back")) == kinds
+
+
+KEY = {"environment": {"MAIL_API_KEY": "hunter1"}}
+NIGHTLY = {"image": "report", "x-raftyard": {"mode": "cron", "schedule": "0 3 * * *"}}
+SITE = {"image": "admin", "ports": ["81:80"]}
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "kinds"),
+    [
+        ({"worker": {"image": "worker"}}, {"worker": {"image": "worker", **KEY}}, ""),
+        ({"admin": SITE}, {"admin": SITE | KEY | CRASHES}, ""),
+        ({"admin": SITE}, {"admin": SITE | KEY}, "credential-removed!"),
+        (db(), db(**PASSWORD), "credential-removed!"),
+        (db(**PASSWORD), db(**ROTATED), "older-credential"),
+        ({"report": NIGHTLY}, {}, ""),
+        ({"import": JOB}, {}, "job-returns!"),
+    ],
+)
+def test_a_deployment_that_undoes_itself_only_stops_for_real_dangers(sim, before, after, kinds):
+    failed = deploy(sim, before | web(), after | web("web:2", **CRASHES))
+    assert kinds_of(sim.ask(r.DescribeStackRollback(stack="shop", undo=failed["log_index"]), "plan")) == kinds
+
+
+def test_services_with_the_same_danger_get_one_warning(sim):
+    deploy(sim, *[{name: {"image": "shop", **keys} for name in "abcde"} for keys in (PASSWORD, ROTATED)])
+    [danger] = sim.ask(r.DescribeStackRollback(stack="shop"), "plan")["dangers"]
+    assert danger["services"] == [f"shop_{name}" for name in "abcde"]
+    assert danger["sentence"].endswith("POSTGRES_PASSWORD. The same applies to shop_b, shop_c, shop_d, shop_e.")
 
 
 def test_a_removed_stack_is_compared_with_what_it_was(sim):
