@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.problems.words import some
 from raftyard.api.client import Client
 
 from ..client.declaring import shown_as
@@ -20,6 +21,8 @@ from ..stacks.options import with_selection
 from ..stacks.selection import Selection
 
 if TYPE_CHECKING:
+    from raftyard.actors.responses import HealthView, ProblemView, ServiceSummary
+
     from ..output.health import Status
 
 _LEVEL = "raftyard.level"
@@ -27,12 +30,47 @@ _LEVEL = "raftyard.level"
 
 def _describe(answer: Status) -> Iterator[str | Rows]:
     if "selected" in answer:
-        yield from summary(answer["health"])
+        yield from _summarize_selected(answer["health"], answer.get("other_stacks", {}))
         yield ""
         yield Rows(SERVICES, answer["selected"])
     else:
         yield from describe_status(answer)
     yield from (f"warning: {line}" for line in (*answer.get("firewall", ()), *answer.get("changed_files", ())))
+
+
+def _summarize_selected(health: HealthView, other_stacks: Mapping[str, Sequence[str]]) -> Iterator[str]:
+    """Yield the problems of the selected services and of the cluster. Other stacks are only named, because a hurried
+    reader would take their advice for this one's."""
+    own = [problem for problem in health["problems"] if not _find_stack(problem, other_stacks)]
+    severe = [problem for problem in health["problems"] if problem["severity"] != "notice"]
+    troubled = [*dict.fromkeys(filter(None, [_find_stack(problem, other_stacks) for problem in severe]))]
+    if not troubled:
+        yield from summary(health)
+        return
+    elsewhere = f"`raftyard status` shows the problems of {some(troubled, 'other stack')}."
+    if any(problem in own for problem in severe):
+        from raftyard.actors.problems.headline import health_of  # It loads all kinds of problems.
+
+        yield from summary(health_of(own, None))
+        yield elsewhere
+    else:
+        yield f"Nothing is wrong here. {elsewhere}"
+
+
+def _find_stack(problem: ProblemView, stacks: Mapping[str, Sequence[str]]) -> str:
+    """Name the stack that a problem concerns, itself or through a service. Empty if it is none of these."""
+    subject = problem.get("service") or problem.get("about", "").partition(" ")[0]
+    return next((stack for stack, services in stacks.items() if subject == stack or subject in services), "")
+
+
+def _list_other_stacks(services: Sequence[Any], selected: Sequence[ServiceSummary]) -> dict[str, list[str]]:
+    """List the services of each stack that has no selected service."""
+    own = {service.get("stack") for service in selected}
+    others: dict[str, list[str]] = {}
+    for service in services:
+        if (stack := service.get("stack")) and stack not in own:
+            others.setdefault(stack, []).append(service["name"])
+    return others
 
 
 def _with_exit_code(command: Callable[..., None]) -> Callable[..., None]:
@@ -60,13 +98,16 @@ def _with_exit_code(command: Callable[..., None]) -> Callable[..., None]:
 def status(client: Client, selection: Selection) -> Status:
     """Show the cluster's health, its problems, and how to fix them.
 
-    With the NAME of a stack or service, also list its services. The health always covers the whole cluster.
+    With the NAME of a stack or service, list its services, and leave out the problems of other stacks. The exit code
+    always covers the whole cluster.
     """
     answer = ask_status(client)
     if selection.names or selection.project:
         answer["selected"] = [match.service for match in selection.resolve_services(client)]
     with suppress(RaftyardError):  # The health says why the server does not answer.
         services = client.all("services")["results"]
+        if "selected" in answer and (others := _list_other_stacks(services, answer["selected"])):
+            answer["other_stacks"] = others
         if changed := selection.list_changed_files(client, answer.get("selected", services)):
             answer["changed_files"] = changed
         if warnings := _check_firewall(client, services):

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
         health: HealthView
         selected: NotRequired[list[ServiceSummary]]
+        other_stacks: NotRequired[dict[str, list[str]]]
+        """With `selected`: the names of the services of each other stack."""
         firewall: NotRequired[list[str]]
         changed_files: NotRequired[list[str]]
 

@@ -21,16 +21,21 @@ class DuringAnElection(Client):
         return {"name": "web", "version": 2, "state": "succeeded", "is_final": True}
 
 
-@pytest.mark.parametrize(
-    ("method", "version", "sent"),
-    [("PUT", None, ["PUT"] * 3), ("PUT", 0, ["GET"] * 3 + ["PUT"]), ("POST", None, ["GET"] * 3 + ["POST"])],
-)
-def test_a_change_arrives_after_the_election(monkeypatch, method, version, sent):
+@pytest.mark.parametrize(("method", "sent"), [("PUT", ["PUT"] * 3), ("POST", ["GET"] * 3 + ["POST"])])
+def test_a_change_arrives_after_the_election(monkeypatch, method, sent):
     monkeypatch.setattr(changes, "AGAIN_S", 0)
     client = DuringAnElection()
     client.sit_out_elections(60)
-    client.ask(method, "services/web", version=version)
+    client.ask(method, "services/web")
     assert client.sent == sent
+
+
+def test_a_change_with_a_version_is_not_repeated_if_it_may_have_arrived():
+    client = DuringAnElection()
+    client.sit_out_elections(60)
+    with pytest.raises(TimedOut):
+        client.ask("PUT", "services/web", version=0)
+    assert client.sent == ["PUT"]
 
 
 def test_a_verb_that_waits_for_its_change_also_waits_for_a_leader(monkeypatch):

@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from raftyard.api.client import Client
+from raftyard.api.errors import MAX_ELECTION_S
 
 from ...client.declaring import as_json, complete_declared_services, make_alias, with_client
 from ..options import with_project
@@ -81,6 +82,7 @@ def up(
     deployment = Deployment(is_up=True, max_monitor_s=UP_MONITOR_S, choice=choice, pull=pull == "always", **options)
     if deployment.rolls_back_on_failure and not deployment.is_waiting:
         raise click.UsageError("--rollback-on-failure has to wait for the release; omit --no-wait")
+    client.sit_out_elections(min(deployment.timeout_s, MAX_ELECTION_S))
     if is_dry_run:
         from .preview import preview_deployment
 
