@@ -396,7 +396,9 @@ def _line_of(domain: str) -> str:
 
 
 def _alerts(log: str) -> list[str]:
-    return [line.partition(" : ")[2] for line in log.splitlines() if "[ALERT]" in line]
+    """List the alerts in a log. HAProxy 3.0 continues some of them on further lines."""
+    messages = re.split(r"^(?=\[[A-Z]{1,10}\])", log, flags=re.MULTILINE)
+    return [message.partition(" : ")[2].strip() for message in messages if message.startswith("[ALERT]")]
 
 
 def _refusal(message: str, file: str) -> str:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from ...state.specs.domains import wildcard_of
 from ...state.specs.service import Domain
-from .haproxy_forwarding import FRESH, Way, relay_sections, to_proxy, to_relay
+from .haproxy_forwarding import FRESH, GRPC, Way, relay_sections, to_grpc_server, to_proxy, to_relay
 from .haproxy_routes import (
     PLAIN,
     PLAIN_RELAYED,
@@ -21,6 +21,7 @@ from .haproxy_routes import (
     description_of,
     is_plain,
     is_relayed,
+    may_serve_grpc,
     usual_spelling,
 )
 from .web_server import Route
@@ -51,6 +52,8 @@ def backends_of(routes: Sequence[Route], visitor: str) -> str:
         rules = [*_rules(route, visitor, has_paths=route.domain in with_paths)]
         lines.append(description_of(route))
         lines += _twins(backend_of(route), rules, _way_of(route), has_relay=is_relayed(route))
+        if may_serve_grpc(route) and (way := _way_of(route)):
+            lines += [f"backend {backend_of(route)}{GRPC}", *rules, *to_grpc_server(way)]
     lines += relay_sections([way for route in own if is_relayed(route) and (way := _way_of(route))])
     return "\n".join(lines) + "\n"
 

@@ -10,9 +10,9 @@ import msgspec
 
 from ..requests.haproxy_log import log_rules
 from .haproxy_backends import AS_WILDCARD, answer, backends_of, scripts_of
-from .haproxy_forwarding import FRESH, IS_SAFE
+from .haproxy_forwarding import FRESH, GRPC, IS_GRPC, IS_SAFE
 from .haproxy_readiness import ASKS_READY, BACKEND, READINESS
-from .haproxy_routes import ROUTES
+from .haproxy_routes import ROUTES, backend_of, may_serve_grpc
 from .web_server import Route
 
 CERTIFICATES = "certificates"
@@ -47,7 +47,7 @@ def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool
         rules = [*_look_up(routes), *_directly(addresses)]
     if addresses.has_request_log:
         rules = log_rules("txn.visitor" if addresses.trusted_proxies else "sess.client") + rules
-    rules.append(f"use_backend %[var(txn.to),field(3,|)]{FRESH} unless {IS_SAFE} or {{ {ASKS_READY} }}")
+    rules += _choose_backend(routes)
     visitor = "var(txn.visitor)" if addresses.trusted_proxies else "src"
     text = _CONFIG.format(
         # After it has opened its ports, HAProxy needs no privileges.
@@ -94,6 +94,16 @@ def _look_up(routes: Sequence[Route]) -> Iterator[str]:
     yield "acl needs_no_tls var(txn.proof) -m found"
     yield f"acl needs_no_tls {ASKS_READY}"
     yield f"{answer(404, 'No service answers here.')} unless is_found"
+
+
+def _choose_backend(routes: Sequence[Route]) -> Iterator[str]:
+    """Yield the rules that choose among the backends of a request's route."""
+    name = "var(txn.to),field(3,|)"
+    if with_grpc := [backend_of(route) for route in routes if may_serve_grpc(route)]:
+        yield from (f"acl may_serve_grpc {name} -m str {backend}" for backend in with_grpc)
+        yield f"use_backend %[{name}]{GRPC} if METH_POST {IS_GRPC} may_serve_grpc"
+    yield f"use_backend %[{name}]{FRESH} unless {IS_SAFE} or {{ {ASKS_READY} }}"
+    yield f"use_backend %[{name}]"
 
 
 def _directly(addresses: WebAddresses) -> Iterator[str]:
@@ -176,5 +186,4 @@ frontend web
   option idle-close-on-response
   tcp-request session set-var-fmt(sess.client) %[src]
 {rules}
-  use_backend %[var(txn.to),field(3,|)]
 {backends}"""

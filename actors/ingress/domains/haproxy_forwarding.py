@@ -11,6 +11,9 @@ the request. So HAProxy must never meet a replica's hang-up while it faces a vis
 
 A replica may close an idle connection just when a request is sent. That looks like a hang-up, so requests that cannot
 be repeated get a fresh connection, from the twin of their backend.
+
+gRPC calls avoid the relay, because HTTP/1 cannot express a call that ends with its headers. Each gets a fresh
+connection, whose hang-up HAProxy 3.0 answers with 502. Version 2.6 refuses the stream, so some clients repeat the call.
 """
 
 from __future__ import annotations
@@ -22,7 +25,11 @@ from ...programs.proxy.agreed import DOMAIN_SOURCE, GROUPS, REPLICA_HEADER, SOUR
 
 FRESH = "-fresh"
 """The suffix of a twin backend's name."""
+GRPC = "-grpc"
+"""The suffix of the backend for gRPC calls."""
 IS_SAFE = "{ method GET HEAD }"
+IS_GRPC = "{ req.fhdr(content-type) -m reg '^application/grpc($|[+;])' }"
+"""This excludes gRPC-Web, which works with HTTP/1."""
 RELAY_FOLDER, RELAY_DESCRIPTOR = "relay", 9
 _RELAY = f"unix@/proc/self/fd/{RELAY_DESCRIPTOR}/socket"
 """The address of the relay's socket. After dropping its privileges, HAProxy can only reach the folder through an
@@ -31,7 +38,6 @@ ports closed, too."""
 _NO_REUSE = " pool-max-conn 0"
 _TARGET = "x-raftyard-target"
 """The header that tells the relay the backend, the address and the port."""
-_ENDS_CALL = "{ res.hdr(grpc-status) -m found } { res.hdr(content-type) -m beg application/grpc }"
 _PROTOCOLS = {"http": "", "https": " ssl verify none sni var(txn.host) alpn h2,http/1.1", "grpc": " proto h2"}
 
 
@@ -60,9 +66,14 @@ def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
 def to_relay(way: Way) -> Iterator[str]:
     """Yield the last lines of a backend that forwards through the relay."""
     yield f"  http-request set-header {_TARGET} {way.relay_backend}|%[dst]|%[dst_port]"
-    yield f"  http-response del-header content-length if {_ENDS_CALL}"
     yield "  retries 3"
     yield f"  server relay {_RELAY}{_NO_REUSE}"
+
+
+def to_grpc_server(way: Way) -> Iterator[str]:
+    """Yield the last lines of a backend for gRPC calls."""
+    yield "  retries 3"
+    yield from _servers(way, f"{_NO_REUSE} max-reuse 0")  # Otherwise, simultaneous calls would share a connection.
 
 
 def relay_sections(ways: Iterable[Way]) -> Iterator[str]:
@@ -74,8 +85,6 @@ def relay_sections(ways: Iterable[Way]) -> Iterator[str]:
     yield "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower"
     yield "  http-request set-dst var(txn.to),field(2,|)"
     yield "  http-request set-dst-port var(txn.to),field(3,|)"
-    # A gRPC call that fails at once has only headers. HTTP/1 would give it an empty body, which clients reject.
-    yield f"  http-response set-header content-length 0 if {_ENDS_CALL}"
     yield f"  use_backend %[var(txn.to),field(1,|)]{FRESH} unless {IS_SAFE}"
     yield "  use_backend %[var(txn.to),field(1,|)]"
     for way in sorted({Way(), *ways}):

@@ -33,6 +33,11 @@ def is_relayed(route: Route) -> bool:
     return not is_http or ":" in route.host or route.domain.startswith("_")
 
 
+def may_serve_grpc(route: Route) -> bool:
+    """Check whether the replicas of a route can speak HTTP/2."""
+    return route.settings is not None and route.settings.protocol != "http" and not route.settings.redirect
+
+
 def is_plain(route: Route) -> bool:
     return route.settings is None and not route.is_strict
 

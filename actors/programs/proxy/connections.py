@@ -300,7 +300,7 @@ class Side:
             return False
         if not self.socket.recv(16, socket.MSG_PEEK).startswith(_REQUESTS):
             return False
-        self.pipelines = is_unfinished(other.asked, other.head or bytearray(), other.streak, other.end)
+        self.pipelines = bool(is_unfinished(other.asked, other.head or bytearray(), other.streak, other.end))
         return not self.pipelines
 
     def _splice(self) -> None:
@@ -395,6 +395,9 @@ class Side:
     def _end(self) -> None:
         """Handle the end of this side's data. All of it has been forwarded, because this side would not have been read
         otherwise."""
+        if self.is_of_domain and self.connection.is_answered():
+            self.connection.close()  # A tunnel has turned HAProxy's reset into this end.
+            return
         self.is_asking = False
         if self.other.is_asking and not self.connection.may_ask_again():
             self.connection.answer_hang_up()
@@ -468,6 +471,13 @@ class Connection:
         if client.unsent or client.piped or client.heard_at >= server.heard_at:
             return True
         return self.shared.loop.now - server.heard_at < _PAUSE_S
+
+    def is_answered(self) -> bool:
+        """Whether the client's last HTTP request has an answer, all of which has been passed on."""
+        client, server = self.client, self.server
+        if client.is_asking or client.unsent or client.piped or not (server.head and server.head.startswith(HTTP)):
+            return False
+        return is_unfinished(server.asked, server.head, server.streak, server.end) is False
 
     def can_splice(self) -> bool:
         """Whether the kernel can move the data, which it cannot if the data has to be encrypted."""
@@ -564,6 +574,8 @@ class Connection:
         self.is_closed = True
         if not sides:
             self.count_if_unanswered()
+        if self.client.heard_at and not self.server.has_ended:
+            _free_port_at_close(self.server.socket)
         for side in sides or (self.client, self.server):
             side.events = 0
             side.drop_pipe()
@@ -572,3 +584,11 @@ class Connection:
         self.replica.traffic.sent += self.server.passed
         del self.replica.sessions[self]
         self.shared.budget.clients -= 1
+
+
+def _free_port_at_close(stream: Stream) -> None:
+    """Let Linux forget a connection as soon as the replica has acknowledged its end. Whoever closes first otherwise
+    keeps the port for a minute, and each POST to a domain needs one. Unlike a reset, this loses no data, and gives the
+    replica no error to log."""
+    if isinstance(stream, socket.socket) and hasattr(socket, "TCP_LINGER2"):
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_LINGER2, -1)

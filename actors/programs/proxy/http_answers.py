@@ -22,20 +22,20 @@ _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[^\r]*chunked", re.IGNORECASE)
 _TRAILER = re.compile(rb"\r\ntrailer:", re.IGNORECASE)
 
 
-def is_unfinished(question: bytes, head: bytes | bytearray, received: int, end: bytes | bytearray) -> bool:
+def is_unfinished(question: bytes, head: bytes | bytearray, received: int, end: bytes | bytearray) -> bool | None:
     """Whether the data received for one request is anything but exactly one complete answer: either a part is missing,
-    or more has followed. False if that cannot be determined.
+    or more has followed. None if that cannot be determined.
 
     question: the request, if it is known. head, end: the first and the last bytes of the answer. received: its length
     so far.
     """
     if not head.startswith(HTTP):
-        return False
+        return None
     start = 0
     while True:
         stop = head.find(END_OF_HEADERS, start)
         if stop < 0:
-            return received == len(head)
+            return True if received == len(head) else None
         if not INTERIM.match(head, start):
             break
         start = stop + len(END_OF_HEADERS)
@@ -44,6 +44,8 @@ def is_unfinished(question: bytes, head: bytes | bytearray, received: int, end: 
         return body != 0
     if _CHUNKED.search(headers):
         last = head[-END_BYTES:] if received == len(head) else end
-        return bool(last) and not last.endswith(END_OF_HEADERS if _TRAILER.search(headers) else _LAST_CHUNK)
+        if not last:
+            return None
+        return not last.endswith(END_OF_HEADERS if _TRAILER.search(headers) else _LAST_CHUNK)
     length = _LENGTH.search(headers)
     return length is None or body != int(length[1])

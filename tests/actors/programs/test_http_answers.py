@@ -29,10 +29,10 @@ CHUNKED = OK + b"transfer-encoding: gzip, chunked\r\n\r\n"
         (GET, OK + b"Transfer-Encoding: chunked\r\nTrailer: Sum\r\n\r\n0\r\nSum: 1\r\n\r\n", False),
         (GET, OK + b"\r\nuntil it closes", True),
         (GET, OK, True),
-        (GET, b"+OK redis", False),
+        (GET, b"+OK redis", None),
     ],
 )
-def test_an_answer_is_complete_after_its_stated_length(question: bytes, answer: bytes, expected: bool) -> None:
+def test_an_answer_is_complete_after_its_stated_length(question: bytes, answer: bytes, expected: bool | None) -> None:
     assert is_unfinished(question, answer[:HEAD_BYTES], len(answer), answer[-5:]) == expected
 
 

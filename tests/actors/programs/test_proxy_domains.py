@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
+from pathlib import Path
+from struct import pack
 
 import pytest
 from msgspec.structs import replace
 from proxy_pair import ProxyPair
 from replica import WITHIN_S, Replica, published, received
+from waiting import until
 
 from raftyard.actors.programs.proxy.agreed import DOMAIN_SOURCE, SOURCES
 
@@ -79,6 +82,26 @@ def test_only_an_answer_that_has_not_begun_is_replaced(hosts: ProxyPair, begun: 
         hang_up(replica, begun)
         answer = received(client).replace(b"x-raftyard-replica: web.2\r\n", b"", 1)
     assert answer.startswith(begun + b"HTTP/1.1 502 ") if has_502 else answer == begun
+
+
+@pytest.mark.parametrize("is_forwarded", [False, True])
+def test_a_finished_request_frees_its_port_and_the_replica_sees_no_reset(hosts: ProxyPair, is_forwarded: bool) -> None:
+    replica, request = Replica(), b"POST / HTTP/1.1\r\n\r\n"
+    if is_forwarded:
+        client = ask(hosts, replica, request)
+    else:
+        hosts.serve(hosts.a, replica)
+        client = socket.create_connection(("127.0.0.1", hosts.port), WITHIN_S, (DOMAIN_SOURCE, 0))
+        client.sendall(request)
+    with client, replica.accept() as accepted:
+        ends = [f"0100007F:{port:04X}" for _, port in (accepted.getpeername(), accepted.getsockname())]
+        accepted.recv(4096)
+        accepted.sendall(OK)
+        assert b" 200 " in client.recv(4096)
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, pack("ii", 1, 0))  # as HAProxy does
+        client.close()
+        assert accepted.recv(4096) == b""
+    until(lambda: " ".join(ends) not in Path("/proc/net/tcp").read_text(), WITHIN_S)
 
 
 def test_a_sticky_session_only_learns_the_host_of_its_replica(hosts: ProxyPair) -> None:

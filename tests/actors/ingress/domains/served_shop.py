@@ -36,6 +36,12 @@ ANY = ssl.create_default_context()
 ANY.check_hostname, ANY.verify_mode = False, ssl.CERT_NONE
 
 
+def haproxy_version() -> tuple[int, int]:
+    program = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
+    major, minor, *_ = subprocess.check_output([program, "-v"], text=True).split()[2].split(".")
+    return int(major), int(minor)
+
+
 class Received(NamedTuple):
     path: str
     client_port: int

@@ -173,7 +173,7 @@ def test_certificates_that_it_refuses_fail_alone(server: Server, is_running: boo
     }
     refused = server.program.serve((web.at("a.test"), web.at("b.test")), {"a.test": A, **wrong, "b.test": B})
     assert refused.keys() == wrong.keys()
-    assert refused["weak.test"] == "unable to load SSL certificate into SSL Context"
+    assert refused["weak.test"].startswith("unable to load SSL certificate into SSL Context")
     assert [server.browser(domain).get("/")[0] for domain in ("a.test", "b.test")] == [200, 200]
     assert not server.program.serve((web.at("weak.test"),), {"weak.test": issue(AUTHORITY, "weak.test", time.time())})
     assert server.browser("weak.test").get("/")[0] == 200

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
-from served_shop import Shop, needs_haproxy, served_shop
+from served_shop import Shop, haproxy_version, needs_haproxy, served_shop
 from waiting import until
 
 from raftyard.actors.ingress.domains.haproxy import HAProxy
@@ -71,7 +71,7 @@ def test_odd_and_long_paths_stay_text_in_one_line(shop: Shop) -> None:
     odd, long, host, malformed = logged(shop)
     assert odd.split()[-2] == "/<b>\"'\\%0A"
     assert long.split()[-2] == "/" + "x" * 999
-    assert host.split()[3] == "a%1B[2j%20b%FF"
+    assert host.split()[3] == ("a%1B[2j%20b%FF" if haproxy_version() < (3, 0) else "-")
     assert malformed == "- - 127.0.0.1 - - - 400"
 
 

@@ -105,15 +105,12 @@ def replica(tls: ssl.SSLContext | None = None) -> int:
 
 
 def answer_with_http2(connection: socket.socket, received: bytes) -> None:
-    """Status 204 for the first stream, or a gRPC call that fails at once."""
+    """Status 204 for the first stream."""
     connection.sendall(bytes.fromhex("000000 04 00 00000000  000000 04 01 00000000"))
     while len(received) < 9 or received[3] != 1:
         size = 9 + int.from_bytes(received[:3])
         received = received[size:] if len(received) >= size else received + connection.recv(65_536)
-    block = b"\x89"
-    if b"/missing" in received:
-        block = b"\x88\x00\x0ccontent-type\x10application/grpc\x00\x0bgrpc-status\x015"
-    connection.sendall(len(block).to_bytes(3) + bytes.fromhex("01 05") + received[5:9] + block)
+    connection.sendall(bytes.fromhex("000001 01 05") + received[5:9] + b"\x89")
     while connection.recv(65_536):
         pass
 
@@ -191,24 +188,6 @@ def web(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Web]:
 def balanced(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Web]:
     services = {name: SERVICES[name] for name in ("plain", "office")}
     yield from started(tmp_path_factory.mktemp("balanced"), services, (f"{BALANCER}/32", "10.0.0.0/8"))
-
-
-def test_a_grpc_call_that_fails_at_once_ends_with_its_headers(web: Web) -> None:
-    context = ssl.create_default_context()
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    context.set_alpn_protocols(["h2"])
-    request = b"\x83\x87\x04\x08/missing\x01\x09grpc.test"
-    frames = bytes.fromhex("000000 04 00 00000000") + len(request).to_bytes(3) + bytes.fromhex("01 05 00000001")
-    plain = socket.create_connection(("127.0.0.1", web.https_port), 20)
-    with context.wrap_socket(plain, server_hostname="plain.test") as connection, connection.makefile("rb") as reader:
-        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frames + request)
-        while True:
-            head = reader.read(9)
-            payload = reader.read(int.from_bytes(head[:3]))
-            if head[3] == 1:
-                break
-    assert b"grpc-status" in payload
-    assert head[4] & 1, "END_STREAM"
 
 
 def test_only_the_right_password_of_a_user_opens_a_domain(web: Web) -> None:
