@@ -317,6 +317,8 @@ class AskAnswerCounts(Message, frozen=True, kw_only=True, gc=False):
     """Whether the sender can read samples with paths, which earlier versions cannot."""
     with_errors: bool = False
     """Whether the sender can also read the errors of each path."""
+    canaries: tuple[str, ...] = ()
+    """The services whose canaries are being judged, see `ingress/ports/canaries.py`."""
 
 
 class RemoveEngineVolume(Message, frozen=True, kw_only=True, gc=False):

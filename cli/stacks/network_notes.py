@@ -87,7 +87,7 @@ def _describe_overlap(specs: Specs) -> Iterator[str]:
     """Describe the services that start their new replicas before they stop the old ones."""
     if by_default := [name for name, spec in specs.items() if not spec.update.order]:
         yield (
-            f"{', '.join(by_default)} will run twice during releases, so that no request fails. If a service must "
+            f"{', '.join(by_default)} will run twice during releases, to avoid a gap in service. If a service must "
             "not, for example because it runs scheduled work, give it `deploy: {update_config: {order: stop-first}}`"
         )
     if moving := [name for name, spec in specs.items() if has_docker_networks(spec)]:

@@ -84,10 +84,12 @@ class ReleaseChecks(Part):
 
         versions = [(release["number"], release["new"]) for release in releases]
         versions += map(_name_old_version, releases)
-        return self.collect_samples(versions).then(compare)
+        canaries = [release["service"] for release in releases if release.get("awaits_canary")]
+        return self.collect_samples(versions, canaries).then(compare)
 
-    def collect_samples(self, versions: Sequence[tuple[int, int]]) -> Promise[Samples]:
-        """Ask the proxies of all hosts which responses these versions gave to visitors."""
+    def collect_samples(self, versions: Sequence[tuple[int, int]], canaries: Sequence[str] = ()) -> Promise[Samples]:
+        """Ask the proxies of all hosts which responses these versions gave to visitors. `canaries` are the services
+        whose versions should take turns."""
         publishers = {host: f"{PORT_PUBLISHER}@{host}" for host in self._directory.hosts.connected}
 
         def message(ref: int, host: str) -> AskAnswerCounts:
@@ -99,6 +101,7 @@ class ReleaseChecks(Part):
                 versions=tuple(versions),
                 with_paths=True,
                 with_errors=True,
+                canaries=tuple(canaries),
             )
 
         def read(answers: Answers) -> Samples:

@@ -34,6 +34,7 @@ def offer_of(
             number=numbers.get(port_key(port), 0),
             rank=port.rank,
             is_outdated=port.cluster in outdated or port.is_cut_off,
+            versions=tuple(sorted({(number, version) for _, number, version in port.versions})),
         )
         for port in ports
     ]
@@ -115,12 +116,14 @@ class PortsElsewhere:
         current = {port_key(port) for port in leading if not port.is_outdated}
         replaced = current & {port_key(port) for port in _ports_of(own) if port.is_outdated}
         gates = _gates(offers.values(), ranks, current)
+        versions = _list_versions(offers.values())
         numbers = agreed_numbers([own, *offers.values()])
         return tuple(
             msgspec.structs.replace(
                 port,
                 backends=port.backends if port.rank == ranks.get(key, "") and key not in replaced else (),
                 elsewhere=tuple(gates.get(key, ())),
+                versions_elsewhere=tuple(versions.get(key, ())),
                 number=numbers.get(key, 0),
                 rank=ranks.get(key, ""),
             )
@@ -136,6 +139,18 @@ def _ports_of(*offers: OfferPorts) -> list[OfferedPort]:
 def _highest_ranks(ports: Iterable[OfferedPort]) -> dict[PortKey, str]:
     """Return the highest rank with which each port is served. Most services have an empty rank."""
     return {port_key(port): port.rank for port in sorted(ports, key=lambda offered: offered.rank) if port.is_served}
+
+
+def _list_versions(offers: Iterable[OfferPorts]) -> dict[PortKey, list[tuple[Gate, int, int]]]:
+    """Return the value of `PublishedPort.versions_elsewhere` for each port."""
+    found: dict[PortKey, list[tuple[Gate, int, int]]] = {}
+    for offer in offers:
+        if offer.gate is None:
+            continue
+        for port in _ports_of(offer):
+            versions = found.setdefault(port_key(port), [])
+            versions += [(offer.gate, number, template) for number, template in port.versions]
+    return found
 
 
 def _gates(

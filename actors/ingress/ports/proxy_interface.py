@@ -61,6 +61,10 @@ class PublishedPort(Message, frozen=True, kw_only=True, gc=False):
     """Each backend with the name of its replica, such as web.2."""
     is_withheld: bool = False
     """Whether another service gets its clients. Other hosts may still forward some."""
+    versions_elsewhere: tuple[tuple[Gate, int, int], ...] = ()
+    """Like `versions`, for the hosts in `elsewhere`."""
+    has_canary: bool = False
+    """Whether its versions take turns, see `canaries.py`."""
 
 
 class PortStatus(Message, frozen=True, kw_only=True, gc=False):
@@ -156,6 +160,8 @@ class SimulatedProxy(SimulatedDaemon):
         self.served: dict[tuple[str, str, HostPort], tuple[Backend, ...]] = {}
         self.elsewhere: dict[tuple[str, str, HostPort], tuple[Gate, ...]] = {}
         """The hosts that a client would reach instead."""
+        self.canaries: list[str] = []
+        """The services whose versions take turns."""
         self.counted: dict[PortKey, dict[str, Any]] = {}
         """The traffic of each port, for tests that simulate clients."""
         self._numbers: dict[tuple[str, str, HostPort], int] = {}
@@ -180,6 +186,7 @@ class SimulatedProxy(SimulatedDaemon):
             self.served = {}
         self.served |= {port_key(port): () if port.is_withheld else port.backends for port in ports}
         self.elsewhere = {port_key(port): () if port.is_withheld else port.elsewhere for port in ports}
+        self.canaries = [port.service for port in ports if port.has_canary]
         self._numbers = {(port.cluster, port.service, port.port): port.number for port in ports}
         return self.poll()
 

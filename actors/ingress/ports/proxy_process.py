@@ -284,6 +284,11 @@ class ProxyProcess:
             "protocol": port.port.protocol,
             "replicas": [(backend.host, backend.port, backend.proxy_protocol) for backend in port.backends],
             "names": [(backend.host, backend.port, name) for backend, name in port.names],
+            "versions": [
+                *[(backend.host, backend.port, *version) for backend, *version in port.versions],
+                *[(self._ip_of(gate), gate.port, *version) for gate, *version in port.versions_elsewhere],
+            ],
+            "has_canary": port.has_canary,
             "name": _full_name(port),
             "rank": port.rank,
             "siv_gates": [gate.key for gate in port.elsewhere if gate.reads_siv and port.port.protocol == "udp"],

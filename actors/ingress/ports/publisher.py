@@ -38,6 +38,7 @@ from ...transport.host_table import HostTable
 from ...transport.interface import split
 from ...units import ns_from_s
 from ..fault_reporter import FaultReporter
+from .canaries import Canaries
 from .ports_elsewhere import PortsElsewhere, offer_of
 from .proxy_interface import (
     Backend,
@@ -176,6 +177,7 @@ class PortPublisher(Actor):
         self._state = ProxyState()
         self._knows_at_ns = 0
         self._requests = RequestSamples()
+        self._canaries = Canaries()
         self._clients = ClientReport()
         self._sampled_s = self._judged_s = -_SAMPLE_S
         self._rests_until_ns = 0
@@ -245,6 +247,8 @@ class PortPublisher(Actor):
                 self._offer()
             case AskAnswerCounts():
                 self._send_samples(message)
+                if self._canaries.renew(message.cluster, message.canaries, self.context.now()):
+                    self._compare()
             case AskMetrics():
                 answer = NodeAnswer(ref=message.ref, node=self.context.name, value=self._traffic(message.cluster))
                 self.context.send(message.reply_to, answer)
@@ -315,7 +319,7 @@ class PortPublisher(Actor):
         """Return what the proxy should serve, whether these are all ports, and the other hosts."""
         is_complete = self._knows_own()
         if self._hosts is None:
-            return mark_withheld(self._own(), self._withheld()), is_complete, ()
+            return self._mark_ports(self._own()), is_complete, ()
         # Hosts that share an address share its ports, too, so one with replicas serves them itself.
         elsewhere = _others(self._hosts, is_neighbor=False)
         now_ns = self.context.now_ns()
@@ -323,8 +327,11 @@ class PortPublisher(Actor):
         own = self._own()
         offer = self._own_offer()
         ranks = {cluster: known for sender in self._senders.values() for cluster, known in sender.said.ranks.items()}
-        ports = mark_withheld(self._elsewhere.join(offer, own, elsewhere, now_ns, ranks), self._withheld())
+        ports = self._mark_ports(self._elsewhere.join(offer, own, elsewhere, now_ns, ranks))
         return ports[: len(own)] if self._is_untouched() else ports, is_complete, self._hosts.others
+
+    def _mark_ports(self, ports: tuple[PublishedPort, ...]) -> tuple[PublishedPort, ...]:
+        return self._canaries.mark_ports(mark_withheld(ports, self._withheld()))
 
     # -- other hosts -----------------------------------------------------------------------------------------
 
@@ -400,6 +407,8 @@ class PortPublisher(Actor):
     def _poll(self) -> None:
         """Retry ports that could not be opened, and restart a proxy that has ended."""
         self._timer = None
+        if self._canaries.expire(self.context.now()):
+            self._compare()
         if self._is_queued:
             return
         self._report_cipher_fault(self._proxy.cipher_fault)

@@ -56,6 +56,7 @@ class Release(TypedDict):
     now_ms: int
     held_until_ms: int
     has_check: NotRequired[bool]
+    awaits_canary: NotRequired[bool]
     predecessor: NotRequired[tuple[str, int]]
     """For a renamed service, the name and number of the leaving service. `old` is then that service's template."""
 
@@ -356,6 +357,7 @@ def _list_updates(source: Source) -> list[Release]:
             "now_ms": source.now_ms,
             "held_until_ms": update.held_until_ms,
             "has_check": service.spec.has_health_check,
+            "awaits_canary": source.state.canary_ms(service.record(), source.now_ms) is not None,
         }
         for service in source.state.service_table().unsettled()
         if (update := service.update) is not None and service.previous is not None

@@ -21,6 +21,7 @@ second, stays small, and continues while the program restarts. `ingress/ports/` 
 #   visitors.py      TCP: tells web programs the client's address
 #   loop.py          waits for all sockets
 #   next_replica.py  the replicas behind a port, and who gets the next client
+#   versions.py      during a release: which version gets a request to a domain
 #   probes.py        which hosts and replicas do not answer
 #   pulse.py         tells HAProxy that this process works
 #   sticky.py        which replica a visitor with a sticky session gets

@@ -30,6 +30,7 @@ from .next_replica import Replica
 from .probes import Probes
 from .spare_tunnels import SpareTunnels
 from .tunnel import FRAME, Stream, Tunnel
+from .versions import VersionChoice, is_missing_asset
 from .visitors import header_for, introduce
 
 _BUFFER = bytearray((1 << 16) + MAX_HEADER)
@@ -128,6 +129,7 @@ class Side:
         "socket",
         "streak",
         "unsent",
+        "versions",
         "visitor",
     )
     other: Side
@@ -172,6 +174,8 @@ class Side:
         """For a client: the beginning of its last HTTP request."""
         self.may_move = False
         """For a client: its replica will be stopped, so its next request should go to another one."""
+        self.versions: VersionChoice | None = None
+        """For the client of a domain without a sticky session: the versions that may answer its requests."""
 
     def ready(self, events: int) -> None:
         try:
@@ -206,7 +210,9 @@ class Side:
         """Read from this side, and pass the data on. Nothing is read while the other side has unsent data, which slows
         down the sender."""
         other = self.other
-        if self.may_move and self._begins_request():
+        versions = self.versions
+        is_turn_due = versions is not None and versions.has_canary and other.passed and versions.is_turn_due()
+        if (self.may_move or is_turn_due) and self._begins_request():
             self.connection.move()
             return
         if self.streak > _MUCH and self.connection.can_splice():
@@ -217,6 +223,8 @@ class Side:
             self._end()
             return
         if other.is_asking:
+            if other.versions is not None and other.versions.are_several and self.connection.ask_for_asset(size):
+                return
             size = self._begin_answer(size)
         if self.head is None:
             if self.heard_at < other.heard_at and (_BUFFER.startswith(_REQUESTS) or self._has_rare_method(size)):
@@ -278,6 +286,9 @@ class Side:
         self.other.is_asking = False
         if _BUFFER.startswith(UPGRADED, start):
             self.other.is_of_domain = False
+            self.other.versions = None
+        elif self.connection.is_turn:
+            self.other.may_move = True  # Otherwise, a canary would collect half of all connections.
         return add_header(_BUFFER, start, size, self.connection.header)
 
     def _introduce(self, size: int) -> int:
@@ -421,7 +432,7 @@ class Connection:
     """A client and the replica that answers it."""
 
     __slots__ = (
-        *("began_at", "client", "counted_at", "header", "is_closed", "is_repeated"),
+        *("began_at", "client", "counted_at", "header", "is_closed", "is_repeated", "is_turn"),
         *("replica", "server", "shared"),
     )
 
@@ -437,8 +448,7 @@ class Connection:
         """Start forwarding between `client` and `server`, a socket that is connected to the replica and already
         registered with the loop.
 
-        greeting: data to send before the client's first byte. question: a request that another replica has not
-        answered.
+        greeting: data to send before the client's first byte. question: a request that was already read.
         """
         self.shared = shared
         self.replica = replica
@@ -451,7 +461,10 @@ class Connection:
         self.client.other, self.server.other = self.server, self.client
         self.began_at = self.server.heard_at = shared.loop.now
         replica.sessions[self] = None
-        self.is_repeated = bool(question)
+        self.is_repeated = False
+        """Whether another replica has received the first request."""
+        self.is_turn = False
+        """Whether the client is only here for one request, because it was the turn of this replica's version."""
         self.client.is_of_domain = is_of_domain(client)
         self.header = header_for_client(client, replica.header)
         if question:
@@ -506,10 +519,25 @@ class Connection:
         because the request may have caused the failure."""
         if not self.may_ask_again():
             return False
+        # Another version is preferred, because a canary may hang up on all requests.
+        versions = self.client.versions
+        self._repeat_request(None if versions is None else versions.choose_other(self.replica))
+        return True
+
+    def ask_for_asset(self, size: int) -> bool:
+        """Send the request to another version, if the answer in the buffer shows that this one lacks an asset."""
+        versions = self.client.versions
+        if versions is None or not (self.may_ask_again() and is_missing_asset(self.client.question, _BUFFER, size)):
+            return False
+        wanted = versions.choose_other(self.replica)
+        if wanted is not None:
+            self._repeat_request(wanted)
+        return wanted is not None
+
+    def _repeat_request(self, wanted: Replica | None) -> None:
         self.client.watch(0)
         self.close(self.server)
-        self.replica.connect(self.client.socket, self.client.question)
-        return True
+        self.replica.connect(self.client.socket, self.client.question, is_repeated=True, wanted=wanted)
 
     def answer_hang_up(self) -> None:
         """Give the client of a domain status 502 in place of the replica's answer, and count it as an error of the

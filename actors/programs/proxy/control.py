@@ -19,6 +19,8 @@ versions are listed without a certificate. When the `rank` of a port rises, its 
 clients of all other replicas are reset; older versions ignore or omit it. `known_as` maps the IP
 addresses of gates to those by which all hosts know them, where these differ. Answers also have the port of
 `pulse.py` as `pulse`, except in older versions. A port's `names` are the host, port and name of each replica.
+Its `versions` are the host, port, service number and template of each replica, and of each gate once for every version
+behind it. While it `has_canary`, they take turns.
 
 With `packages`, the proxy loads AES-SIV from these directories. `siv_problem` answers why it could not; it is empty
 after a success, and null before the attempt. A port's `siv_gates` are the keys of the hosts that have loaded it.
@@ -40,7 +42,7 @@ from .domain_clients import header_naming
 from .gate import HostGate, Keys, PortsHere
 from .listeners import TRIES, PortProblem, StreamPort, open_sockets
 from .loop import IN
-from .next_replica import Address, Pass, Replica
+from .next_replica import Address, Endpoint, Pass, PortReplicas
 from .probes import ROUND_S
 from .pulse import open_pulse
 from .siv_cipher import load_siv
@@ -181,7 +183,7 @@ class OpenPorts:
             if here is None:
                 here = self._here[wanted_port["name"]] = self._port(wanted_port["protocol"], [])
             here.serve(_replicas(wanted_port))
-            _name_replicas(here.replicas.current, wanted_port.get("names", ()))
+            _describe_replicas(here.replicas, wanted_port)
         return [self._serve_one(port) for port in wanted]
 
     def _open_gate(self, wanted: dict[str, Any] | None) -> None:
@@ -233,7 +235,7 @@ class OpenPorts:
             for host, at, key, *certificate in wanted["elsewhere"]
         ]
         port.serve(_replicas(wanted) + elsewhere)
-        _name_replicas(port.replicas.current, wanted.get("names", ()))
+        _describe_replicas(port.replicas, wanted)
         if isinstance(port, StreamPort) and (rank := wanted.get("rank")):
             port.follow_primary(rank)
         return {"port": number, "problem": ""}
@@ -275,11 +277,18 @@ def _replicas(port: dict[str, Any]) -> list[Address]:
     return [(host, at, proxy_protocol) for host, at, proxy_protocol in port["replicas"]]
 
 
-def _name_replicas(replicas: list[Replica], names: Sequence[tuple[str, int, str]]) -> None:
-    known = {(host, port): name for host, port, name in names}
-    for replica in replicas:
-        name = known.get(replica.address) if replica.pass_ is None else f"@{replica.address[0]}"
+def _describe_replicas(replicas: PortReplicas, wanted: dict[str, Any]) -> None:
+    """Give the replicas of a port their names and versions."""
+    names = {(host, port): name for host, port, name in wanted.get("names", ())}
+    versions: dict[Endpoint, list[tuple[int, int]]] = {}
+    for host, port, number, template in wanted.get("versions", ()):
+        versions.setdefault((host, port), []).append((number, template))
+    for replica in replicas.current:
+        name = names.get(replica.address) if replica.pass_ is None else f"@{replica.address[0]}"
         replica.header = header_naming(name) if name else b""
+        replica.versions = frozenset(versions.get(replica.address, ()))
+    replicas.versions.has_canary = wanted.get("has_canary", False)
+    replicas.rank()
 
 
 def _key(port: dict[str, Any]) -> PortKey:

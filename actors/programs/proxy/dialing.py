@@ -13,6 +13,7 @@ from collections.abc import Callable
 from functools import partial
 
 from .connections import Connection, Shared
+from .domain_clients import is_of_domain
 from .forwarding import Forwarded, Forwarding, confirm
 from .loop import IN, OUT
 from .next_replica import Address, PortReplicas, Replica
@@ -54,13 +55,16 @@ class Dialer:
         self.pass_on: Callable[[socket.socket], bool] | None = None
         """Gives a client to the proxy that has replaced this one, and returns whether that worked."""
 
-    def connect(self, client: Stream, question: bytes) -> None:
-        """Find a replica for a client. `question` is a request that a previous replica has not answered."""
+    def connect(
+        self, client: Stream, question: bytes, *, is_repeated: bool = False, wanted: Replica | None = None
+    ) -> None:
+        """Find a replica for a client, if possible the `wanted` one. `question` is a request that was already read, and
+        `is_repeated` says that another replica has received it."""
         if self.pass_on is not None and not question and type(client) is socket.socket and self.pass_on(client):
             self.loop.close_shared(client)
             return
         self.shared.budget.clients += 1
-        _Dial(self, client, question).go()
+        _Dial(self, client, question, is_repeated).go(wanted)
 
     def sticky(self, group: str, tried: tuple[Replica, ...] = ()) -> Replica | None:
         """Choose the replica for a group with sticky sessions, among the replicas that answer."""
@@ -138,11 +142,18 @@ class Dialer:
 class _Dial:
     """A client without a replica."""
 
-    __slots__ = ("asked_at", "client", "dialer", "forwarding", "question", "replica", "since", "socket", "tried")
+    __slots__ = (
+        *("asked_at", "client", "dialer", "forwarding", "group", "is_repeated", "is_turn", "question", "replica"),
+        *("since", "socket", "tried"),
+    )
 
-    def __init__(self, dialer: Dialer, client: Stream, question: bytes) -> None:
+    def __init__(self, dialer: Dialer, client: Stream, question: bytes, is_repeated: bool) -> None:
         self.dialer = dialer
         self.question = question
+        self.is_repeated = is_repeated
+        self.is_turn = False
+        """Whether the replica was chosen because it is its version's turn."""
+        self.group = group_of(client)
         self.client = client
         self.since = self.asked_at = dialer.loop.now
         self.tried: tuple[Replica, ...] = ()
@@ -151,17 +162,24 @@ class _Dial:
         self.forwarding: Forwarding | None = None
         """The conversation with another host, which has taken over the socket."""
 
-    def go(self) -> None:
-        """Try the next replica."""
+    def go(self, wanted: Replica | None = None) -> None:
+        """Try the wanted replica, or the next one."""
         dialer = self.dialer
-        group = group_of(self.client)
-        replica = (dialer.sticky(group, self.tried) if group else None) or dialer.replicas.choose(self.tried)
+        self.is_turn = dialer.replicas.versions.is_turn_due() and self._may_take_turn()
+        if self.is_turn:
+            wanted = dialer.replicas.versions.take_turn()
+        elif self.group:
+            wanted = dialer.sticky(self.group, self.tried)
+        replica = wanted or dialer.replicas.choose(self.tried)
         if replica is None or (replica.address in dialer.shared.probes.silent and isinstance(self.client, Forwarded)):
             self._wait()
             return
         self.replica = replica
         dialer.began(self, replica)
         self.ask(replica)
+
+    def _may_take_turn(self) -> bool:
+        return not (self.group or self.is_repeated or self.tried) and is_of_domain(self.client)
 
     def ask(self, replica: Replica) -> None:
         """Connect to a replica or to another host. For a host, a free tunnel is preferred."""
@@ -244,7 +262,11 @@ class _Dial:
         self.replica.connected_at = self.dialer.loop.now
         confirm(self.client)
         greeting = _introduction(self.client) if self.replica.proxy_protocol else b""
-        Connection(self.dialer.shared, self.client, server, self.replica, greeting, self.question)
+        connection = Connection(self.dialer.shared, self.client, server, self.replica, greeting, self.question)
+        connection.is_repeated = self.is_repeated
+        connection.is_turn = self.is_turn
+        if connection.client.is_of_domain and not self.group:
+            connection.client.versions = self.dialer.replicas.versions
 
     def go_elsewhere(self) -> None:
         """Abandon this connection attempt and choose a replica again, without recording a failure."""

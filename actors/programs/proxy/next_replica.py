@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from .loop import Loop
 from .traffic import Traffic
 from .tunnel import Stream
+from .versions import VersionChoice, Versions
 
 Endpoint = tuple[str, int]
 
@@ -28,8 +28,15 @@ class Pass(NamedTuple):
 Address = tuple[str, int, bool | Pass]
 """The host and port of a replica, and whether it expects the PROXY protocol. If the address is another host's proxy,
 the third item is the `Pass` for it."""
-Connect = Callable[[Stream, bytes], None]
-"""Finds another replica for a client and its request."""
+
+
+class Connect(Protocol):
+    """Finds another replica for a client and its request, see `Dialer.connect`."""
+
+    def __call__(
+        self, client: Stream, question: bytes, /, *, is_repeated: bool = False, wanted: Replica | None = None
+    ) -> None: ...
+
 
 _AVOID_S = 2.0
 """How long a replica that could not be reached is tried last."""
@@ -51,6 +58,8 @@ class Replica:
         self.connect = connect
         self.header = b""
         """The header that names this replica to the clients of domains."""
+        self.versions: Versions = frozenset()
+        """Empty for a host with an earlier release of Raftyard."""
         self.sessions: dict[Any, None] = {}
         self.dials = 0
         """The number of clients that are being connected to it."""
@@ -79,6 +88,7 @@ class PortReplicas:
         self.leaving: list[Replica] = []
         self.name = ""
         self.traffic = Traffic()
+        self.versions = VersionChoice(loop)
         self._loop = loop
         self._connect = connect
         self._silent = silent
@@ -110,6 +120,7 @@ class PortReplicas:
         """Determine the preferred replicas again."""
         answering = [replica for replica in self.current if replica.address not in self._silent]
         self.preferred = [replica for replica in answering if replica.pass_ is None] or answering
+        self.versions.set_replicas(answering, self.preferred)
 
     def choose(self, tried: tuple[Replica, ...] = ()) -> Replica | None:
         """Choose the next replica that has not been tried, or return None. Silent replicas are only chosen if all are

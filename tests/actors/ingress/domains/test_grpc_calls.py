@@ -69,8 +69,7 @@ def outcome(call: Callable[[], Any]) -> list[bytes | str]:
     messages: list[bytes | str] = []
     try:
         answer = call()
-        for message in [answer] if isinstance(answer, bytes) else answer:
-            messages.append(message)
+        messages += [answer] if isinstance(answer, bytes) else answer
     except grpc.RpcError as error:
         messages.append(error.code().name)
     return messages

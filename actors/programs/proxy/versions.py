@@ -1,0 +1,86 @@
+"""Where the requests to a domain go while several versions of its service serve. `docs/decisions/canaries.md` has the
+reasons.
+
+- On a quiet site, all requests share one connection, so a canary would get none. The versions therefore take turns.
+- The names of assets often have a hash, so a page may need one that only the other version has. That version is asked.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import TYPE_CHECKING
+
+from .http_answers import END_OF_HEADERS
+from .loop import Loop
+
+if TYPE_CHECKING:
+    from .next_replica import Replica
+
+Versions = frozenset[tuple[int, int]]
+"""The version of a replica, or all versions on another host, each as the number of the service and its template."""
+_TURN_S = 0.1
+"""One request per interval goes to the version whose turn it is. Each such request costs two new connections."""
+_ASSET = re.compile(rb"GET /[^ ?]*\.(m?js|css|wasm|woff2?|[ot]tf|svg|png|jpe?g|gif|webp|avif|ico)[ ?]", re.IGNORECASE)
+_NOT_FOUND = re.compile(rb"HTTP/1\.\d 404")
+_PAGE = re.compile(rb"HTTP/1\.\d 200[^\r]*\r\n([^\r]+\r\n)*?content-type: *text/html", re.IGNORECASE)
+"""Single-page applications answer every unknown path with their page."""
+
+
+def is_missing_asset(question: bytes, answer: bytearray, size: int) -> bool:
+    """Check whether a request is for an asset, and the first `size` bytes of its answer show that there is none."""
+    if not (_ASSET.match(question) and question.endswith(END_OF_HEADERS)):
+        return False
+    return bool(_NOT_FOUND.match(answer, 0, size) or _PAGE.match(answer, 0, size))
+
+
+class VersionChoice:
+    """Chooses among the replicas of one port by their versions."""
+
+    def __init__(self, loop: Loop) -> None:
+        self.has_canary = False
+        """Whether the newest version is being judged."""
+        self.are_several = False
+        """Whether more than one version serves, on any hosts."""
+        self._loop = loop
+        self._answering: list[Replica] = []
+        self._preferred: dict[Versions, list[Replica]] = {}
+        self._round: list[Versions] = []
+        """The versions that have not had their turn in this round. The last one is next."""
+        self._next_turn_at = 0.0
+        self._choices = 0
+
+    def set_replicas(self, answering: list[Replica], preferred: list[Replica]) -> None:
+        """Learn which replicas answer, and which of these get new clients. A new version has the next turn."""
+        before = self._preferred
+        self._answering = answering
+        self._preferred = {}
+        for replica in preferred:
+            self._preferred.setdefault(replica.versions, []).append(replica)
+        self._round = [versions for versions in self._round if versions in self._preferred]
+        self._round += [versions for versions in self._preferred if versions not in before]
+        self.are_several = len({version for replica in answering for version in replica.versions}) > 1
+
+    def is_turn_due(self) -> bool:
+        """Check whether the next request should go to the version whose turn it is."""
+        return self.has_canary and len(self._preferred) > 1 and self._next_turn_at <= self._loop.now
+
+    def take_turn(self) -> Replica | None:
+        """Choose a replica of the version whose turn it is."""
+        self._next_turn_at = self._loop.now + _TURN_S
+        if not self._round:
+            # In a fixed order, one version could get all of a visitor's pages, and the other all assets.
+            self._round = sorted(self._preferred, key=lambda _: os.urandom(4))
+        return self._choose_among(self._preferred[self._round.pop()])
+
+    def choose_other(self, asked: Replica) -> Replica | None:
+        """Choose a replica, or else a host, with a version that `asked` does not have."""
+        if not self.are_several:
+            return None
+        return self._choose_among([replica for replica in self._answering if replica.versions - asked.versions])
+
+    def _choose_among(self, replicas: list[Replica]) -> Replica | None:
+        reachable = [replica for replica in replicas if replica.avoid_until <= self._loop.now]
+        best = [replica for replica in reachable if replica.pass_ is None] or reachable
+        self._choices += 1
+        return best[self._choices % len(best)] if best else None
