@@ -10,6 +10,7 @@ from ..causes.stored import describe, split_advice
 from ..responses import Leftover, ProblemView
 from .clients import FailingRequests, Listeners, client_problems
 from .kinds import problem
+from .networking.broken_paths import BrokenPathReport
 from .networking.failing_replicas import PathReport
 from .networks import network_problems
 from .words import counted, mebibytes, sentence, some
@@ -88,6 +89,7 @@ class EngineHealth(TypedDict):
     failing: NotRequired[list[FailingRequests]]
     """The published ports of its host whose requests mostly fail."""
     paths: NotRequired[list[PathReport]]
+    broken_paths: NotRequired[list[BrokenPathReport]]
     host: NotRequired[str]
     """The address of its host, if there are several."""
 

@@ -897,6 +897,12 @@ KINDS: Mapping[str, Kind] = {
         "`raftyard logs --requests --errors {service}` lists them.",
         command="raftyard restart {replica}",
     ),
+    "path-fails": Kind(
+        severity="warning",
+        sentence="A path of {service} that used to work only gets server errors.",
+        reason="Its last {requests} got a status of 500 or more.{since}",
+        command="raftyard logs {options} {service}",
+    ),
     "port-unused": Kind(
         severity="warning",
         sentence="{service} publishes port {port}, but does not listen on it.",

@@ -27,6 +27,7 @@ from raftyard.actors.problems.domains import (
 )
 from raftyard.actors.problems.engines import engine_problems
 from raftyard.actors.problems.kinds import problem
+from raftyard.actors.problems.networking.broken_paths import describe_broken_paths
 from raftyard.actors.problems.replicas.cron_runs import find_hanging_run
 from raftyard.actors.problems.services import ServiceFacts, problem_of, still_simulated
 from raftyard.actors.problems.single_hosts import single_host_note
@@ -264,6 +265,12 @@ EXAMPLES = {
             {"service": "web", "name": "web.1", "template": 1, "answered": [7], "failed": []},
             {"service": "web", "name": "web.2", "template": 1, "answered": [], "failed": [(7, 9)]},
         ]
+    ),
+    "A path of web that used to work only gets server errors.": next(
+        describe_broken_paths(
+            [{"service": "web", "errors": 9, "working_template": 1, "failing_template": 2}],
+            {"web": {"release": 2, "has_domain": True}},
+        )
     ),
     "The container engine warns about db: Limitation discarded.": engine(warnings={"db": "Limitation discarded."}),
     "A former cluster staging has left 2 replicas of db behind.": engine(

@@ -6,10 +6,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from ...leader.answers.domains import PATH_ORIGINS, encode_broken_paths
 from ...leader.answers.replicas import REPLICAS
 from ...leader.answers.stacks import STACK
 from ...messages import DescribeReplicas, RemoveEngineVolume
 from ...problems.engines import EngineHealth, engine_problems
+from ...problems.networking.broken_paths import PathOrigin, describe_broken_paths, select_worst_paths
 from ...problems.replica_status import with_status
 from ...replicas.desired_replicas import key_cluster
 from ...requests import ListReplicas
@@ -115,9 +117,24 @@ class ReplicaDetails(Part):
                 for health in answer.value.get("health", ())  # Older versions do not report any.
             ]
             projects = sorted({stray["stack"] for report in reports for stray in report.get("strays", ())})
-            return self._list_services_like_compose(projects).then(partial(engine_problems, reports))
+            found = self._list_services_like_compose(projects).then(partial(engine_problems, reports))
+            return found.then(partial(self._add_broken_paths, reports))
 
         return self._describe(with_health=True).then(read)
+
+    def _add_broken_paths(self, engines: list[EngineHealth], known: list[ProblemView]) -> Promise[list[ProblemView]]:
+        """Add the problems of broken paths. Without a leader, it is not known whether they matter."""
+        paths = select_worst_paths([path for engine in engines for path in engine.get("broken_paths", ())], known)
+        if not paths:
+            return kept(known)
+        promise: Promise[list[ProblemView]] = self._door.context.promise()
+
+        def add(answer: Promise[dict[str, PathOrigin]]) -> None:
+            origins = answer.result() if answer.error is None else {}
+            promise.keep([*known, *describe_broken_paths(paths, origins)])
+
+        self._questions.ask_leader(PATH_ORIGINS(names=encode_broken_paths(paths))).on_settled(add)
+        return promise
 
     def find_leftovers(self) -> Promise[dict[str, list[Leftover]]]:
         """List the replicas of clusters that no longer exist, by engine."""

@@ -137,7 +137,8 @@ class Proxy(Protocol):
     def traffic(self) -> Mapping[PortKey, dict[str, Any]]:
         """Return what has passed through each TCP port, as `Traffic.view` in `programs/proxy/traffic.py`. `replicas`
         lists the host, port, good answers and errors of each replica since the last call, and `paths` the host, the
-        port and the fields of each `PathCounts` (`rollouts/request_failures.py`). Raises ProxyAway."""
+        port and the fields of each `PathCounts` (`rollouts/request_failures.py`). `broken` has the fields of the
+        `BrokenPath` with the most errors. Raises ProxyAway."""
         ...
 
     def close(self) -> None:
@@ -160,8 +161,8 @@ class SimulatedProxy(SimulatedDaemon):
         self.served: dict[tuple[str, str, HostPort], tuple[Backend, ...]] = {}
         self.elsewhere: dict[tuple[str, str, HostPort], tuple[Gate, ...]] = {}
         """The hosts that a client would reach instead."""
-        self.canaries: list[str] = []
-        """The services whose versions take turns."""
+        self.ports: tuple[PublishedPort, ...] = ()
+        """What it was told last."""
         self.counted: dict[PortKey, dict[str, Any]] = {}
         """The traffic of each port, for tests that simulate clients."""
         self._numbers: dict[tuple[str, str, HostPort], int] = {}
@@ -186,7 +187,7 @@ class SimulatedProxy(SimulatedDaemon):
             self.served = {}
         self.served |= {port_key(port): () if port.is_withheld else port.backends for port in ports}
         self.elsewhere = {port_key(port): () if port.is_withheld else port.elsewhere for port in ports}
-        self.canaries = [port.service for port in ports if port.has_canary]
+        self.ports = ports
         self._numbers = {(port.cluster, port.service, port.port): port.number for port in ports}
         return self.poll()
 

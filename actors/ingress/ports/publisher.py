@@ -273,7 +273,7 @@ class PortPublisher(Actor):
         if self._requests.reuses_address(own):
             self._read_traffic()
         self._requests.set_replicas(own, self.context.now())
-        if self._clients.failing or any(replica.failed for replica in self._clients.replicas):
+        if self._clients.failing or self._clients.broken or any(replica.failed for replica in self._clients.replicas):
             self._judged_s = -_SAMPLE_S  # The version that has failed may have left.
         if self._hosts is not None:
             self._proxy.routes = _routes(self._hosts)

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict, deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
@@ -40,6 +40,16 @@ class FailingPort(Message, frozen=True, kw_only=True, gc=False):
     unserved: int = 0
 
 
+class BrokenPort(Message, frozen=True, kw_only=True, gc=False):
+    """A port with a broken path, see `BrokenPath` in `programs/proxy/broken_paths.py`."""
+
+    cluster: str
+    service: str
+    errors: int
+    working_template: int
+    failing_template: int
+
+
 class ClientReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """A summary of the responses that clients receive. Each service is identified by its cluster and its name."""
 
@@ -49,6 +59,7 @@ class ClientReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     visits: tuple[tuple[str, str, int], ...] = ()
     """Roughly how many requests the replicas of each service got here in the last minute."""
     replicas: tuple[ReplicaPaths, ...] = ()
+    broken: tuple[BrokenPort, ...] = ()
 
 
 class _Totals(NamedTuple):
@@ -74,6 +85,7 @@ class RequestSamples:
         self._refusing: dict[tuple[str, str], None] = {}
         self._visits: dict[tuple[str, str], int] = {}
         self._paths = PathHistories()
+        self._broken: tuple[BrokenPort, ...] = ()
         self.has_news = False
         """Whether anything was counted since the last report."""
 
@@ -108,6 +120,9 @@ class RequestSamples:
             self._totals[key] = totals
             if totals != before.get(key, totals):  # What a port has counted before its first sample is of unknown age.
                 self._record_port(key, totals, before[key], now_s)
+        broken = tuple(_take_broken(traffic))
+        self.has_news |= broken != self._broken
+        self._broken = broken
         self._unserved = {key: history for key, history in self._unserved.items() if key in traffic}
 
     def list_samples(self, cluster: str, version: Version, now_s: float) -> list[Sample]:
@@ -123,7 +138,9 @@ class RequestSamples:
         self.has_news = False
         visits = self._count_visits(now_s) if with_visits else ()
         replicas = self._paths.report(now_s)
-        return ClientReport(failing=tuple(failing), refusing=refusing, visits=visits, replicas=replicas)
+        return ClientReport(
+            failing=tuple(failing), refusing=refusing, visits=visits, replicas=replicas, broken=self._broken
+        )
 
     def _find_version(self, replica: _Replica) -> Version | None:
         return self._serving.get(replica) or self._left.get(replica, (0.0, None))[1]
@@ -196,6 +213,14 @@ class RequestSamples:
             earlier = known.get(service, 0)
             self._visits[service] = earlier if earlier / 2 < count < earlier * 2 else count
         return tuple([(*service, count) for service, count in self._visits.items()])
+
+
+def _take_broken(traffic: Mapping[PortKey, dict[str, Any]]) -> Iterator[BrokenPort]:
+    for (cluster, service, _), view in traffic.items():
+        for errors, working, failing in view.pop("broken", ()):
+            yield BrokenPort(
+                cluster=cluster, service=service, errors=errors, working_template=working, failing_template=failing
+            )
 
 
 def _with_ages(histories: Iterable[_History], now_s: float) -> list[Sample]:

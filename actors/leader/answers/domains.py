@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import msgspec
 
 from ...messages import Question
+from ...problems.networking.broken_paths import BrokenPathReport, PathOrigin
+from ...rollouts.request_failures import is_judged
 from .kinds import QuestionKind, Source, Value
 
 
@@ -23,6 +27,26 @@ def _find_dns_zone(source: Source, question: Question) -> Value | None:
     return zone
 
 
+def encode_broken_paths(paths: Iterable[BrokenPathReport]) -> tuple[str, ...]:
+    """Return the `names` of the question about these paths."""
+    return tuple([f"{path['working_template']} {path['failing_template']} {path['service']}" for path in paths])
+
+
+def _find_path_origins(source: Source, question: Question) -> dict[str, PathOrigin]:
+    """Find the releases that have broken these paths. Services whose requests may fail are left out."""
+    origins: dict[str, PathOrigin] = {}
+    for text in question.names:
+        working, failing, name = text.split(" ", 2)
+        service = source.state.service(name)
+        if service is None or not is_judged(service.spec.update.max_failure_ratio):
+            continue
+        release = source.state.release_of(name, int(failing))
+        is_new = int(working) and int(failing) and release != source.state.release_of(name, int(working))
+        origins[name] = {"release": release if is_new else 0, "has_domain": bool(service.spec.domains)}
+    return origins
+
+
 RUNNING = QuestionKind("running", _count_running_replicas)
 CERTIFICATES = QuestionKind("certificates", _list_certificates)
+PATH_ORIGINS = QuestionKind("path-origins", _find_path_origins)
 DNS_ZONE = QuestionKind("dns-zone", _find_dns_zone)

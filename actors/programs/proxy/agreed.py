@@ -9,7 +9,8 @@ ENCRYPTS = 5
 REVISION = 4
 """Incremented whenever the proxy gains a feature that the server relies on. A proxy with an earlier revision is
 replaced while its ports stay open. Since revision 1, it counts requests by path; since revision 2, it can use AES-SIV;
-since revision 3, it recognizes the clients of domains; and since revision 4, it knows the versions of replicas."""
+since revision 3, it recognizes the clients of domains; and since revision 4, it knows the versions of replicas,
+and finds broken paths."""
 SOURCES = "127.82.89."
 """The common prefix of the source addresses of the groups in `sticky.py`. On Linux, every program can use these
 addresses."""

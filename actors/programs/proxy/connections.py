@@ -24,11 +24,12 @@ from .domain_clients import (
     skip_interim_answers,
 )
 from .forwarding import Forwarded
-from .http_answers import END_BYTES, END_OF_HEADERS, HEAD_BYTES, HTTP, UPGRADED, is_unfinished
+from .http_answers import END_BYTES, END_OF_HEADERS, HEAD_BYTES, HTTP, STATUS, UPGRADED, is_unfinished
 from .loop import IN, OUT, Loop
 from .next_replica import Replica
 from .probes import Probes
 from .spare_tunnels import SpareTunnels
+from .traffic import hash_path
 from .tunnel import FRAME, Stream, Tunnel
 from .versions import VersionChoice, is_missing_asset
 from .visitors import header_for, introduce
@@ -250,11 +251,7 @@ class Side:
             if size > HEAD_BYTES:
                 self.end = _BUFFER[size - END_BYTES : size]
             if self.head.startswith(HTTP):
-                replica = self.connection.replica
-                took_s = self.loop.now - other.heard_at
-                replica.traffic.count_for_replica(replica.address, other.request, self.head, took_s)
-                if not other.is_forwarded:
-                    replica.traffic.answered(self.head, took_s)
+                self.connection.count_answer(self.head)
             elif before.startswith(HTTP):
                 other.pipelines = True  # This is the rest of an earlier answer.
         self.streak += size
@@ -543,14 +540,19 @@ class Connection:
         """Give the client of a domain status 502 in place of the replica's answer, and count it as an error of the
         replica."""
         client = self.client
-        replica = self.replica
-        took_s = self.shared.loop.now - client.heard_at
-        replica.traffic.count_for_replica(replica.address, client.request, BAD_GATEWAY, took_s)
-        if not client.is_forwarded:
-            replica.traffic.answered(BAD_GATEWAY, took_s)
+        self.count_answer(BAD_GATEWAY)
         client.watch(0)
         self.close(self.server)
         BadGateway(self.shared.loop, self.shared.budget, client.socket).answer(client.request, self.header)
+
+    def count_answer(self, head: bytes | bytearray) -> None:
+        """Count an answer for its replica and, on the host where the client has arrived, for its port and its path."""
+        client, replica, now = self.client, self.replica, self.shared.loop.now
+        took_s = now - client.heard_at
+        replica.traffic.count_for_replica(replica.address, client.request, head, took_s)
+        if not client.is_forwarded:
+            replica.traffic.answered(head, took_s)
+            replica.traffic.paths.record(hash_path(client.request), head[STATUS], took_s, replica.versions, now)
 
     def count_if_waiting(self) -> None:
         """Count the HTTP request that waits for its answer at this moment, if there is one."""

@@ -12,6 +12,8 @@ HEAD_BYTES = 4096
 """How much of an answer's beginning is stored."""
 END_BYTES = 5
 HTTP = b"HTTP/1."
+STATUS = slice(9, 12)
+"""The place of the status code in an answer."""
 UPGRADED = b"HTTP/1.1 101"
 END_OF_HEADERS = b"\r\n\r\n"
 _LAST_CHUNK = b"0\r\n\r\n"

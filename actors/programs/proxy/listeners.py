@@ -224,10 +224,15 @@ class StreamPort:
         return total
 
     def take_replica_counts(self) -> dict[str, list[tuple[object, ...]]]:
-        """Return what the replicas have answered since the last call, and which requests they keep waiting."""
+        """Return what the replicas have answered since the last call, which requests they keep waiting, and which paths
+        are broken."""
         for connection in self.replicas.sessions():
             connection.count_if_waiting()
-        return self.replicas.traffic.take_replica_counts()
+        rows = self.replicas.traffic.take_replica_counts()
+        serving = frozenset([version for replica in self.replicas.current for version in replica.versions])
+        if broken := self.replicas.traffic.paths.list_broken(serving, self._shared.loop.now):
+            rows["broken"] = [max(broken)]
+        return rows
 
     def sweep(self) -> None:
         """Close connections that exceed a time limit."""

@@ -10,6 +10,7 @@ from typing import Any
 from zlib import crc32
 
 from .agreed import SLOW_S
+from .broken_paths import BrokenPaths
 from .http_answers import UPGRADED
 
 _BOUNDS_S = (0.005, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0)
@@ -42,6 +43,8 @@ def hash_path(request: bytes | bytearray) -> int:
     """Identify the method and path of a request, without its query and the parts that look like IDs."""
     match = _METHOD_AND_PATH.match(request)
     assert match is not None, "it can be empty"
+    if not _DIGIT.search(match[0]):
+        return crc32(match[0])  # The same result, in half the time.
     return crc32(b"/".join([b"" if _DIGIT.search(part) else part for part in match[0].split(b"/")]))
 
 
@@ -49,8 +52,8 @@ class Traffic:
     """The counts of one port since it was opened for its service."""
 
     __slots__ = (
-        *("answers", "by_path", "by_replica", "connections", "hung_up_at", "received", "refused"),
-        *("sent", "took_s", "unserved"),
+        *("answers", "by_path", "by_replica", "connections", "hung_up_at", "paths", "received"),
+        *("refused", "sent", "took_s", "unserved"),
     )
 
     def __init__(self) -> None:
@@ -70,6 +73,7 @@ class Traffic:
         self.by_path: defaultdict[tuple[str, int, int], PathCounts] = defaultdict(PathCounts)
         """The counts by address and `hash_path`, since they were last taken."""
         self.hung_up_at: dict[tuple[str, int], float] = {}
+        self.paths = BrokenPaths()
 
     def count_for_replica(
         self, address: tuple[str, int], request: bytes | bytearray, head: bytes | bytearray, took_s: float

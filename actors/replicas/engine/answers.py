@@ -7,9 +7,10 @@ from typing import Any
 
 from ...ingress.ports.proxy_interface import PortStatus
 from ...ingress.ports.replica_paths import ReplicaPaths
-from ...ingress.ports.request_samples import FailingPort
+from ...ingress.ports.request_samples import BrokenPort, FailingPort
 from ...problems.clients import FailingRequests
 from ...problems.engines import ClosedPort, DiskHealth, EngineHealth, UnhealthyReplicas
+from ...problems.networking.broken_paths import BrokenPathReport
 from ...problems.networking.failing_replicas import PathReport
 from ...runtimes.interface import (
     DesiredReplica,
@@ -55,6 +56,16 @@ def paths_view(replica: ReplicaPaths) -> PathReport:
         "template": replica.template,
         "answered": list(replica.answered),
         "failed": list(replica.failed),
+    }
+
+
+def broken_view(port: BrokenPort) -> BrokenPathReport:
+    """The broken path of a port, ready for JSON."""
+    return {
+        "service": port.service,
+        "errors": port.errors,
+        "working_template": port.working_template,
+        "failing_template": port.failing_template,
     }
 
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ...ingress.ports.proxy_interface import PortKey, PublishedPort, ServiceRanks, port_key
 from ...ingress.ports.publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
 from ...ingress.ports.replica_paths import ReplicaPaths
-from ...ingress.ports.request_samples import FailingPort
+from ...ingress.ports.request_samples import BrokenPort, FailingPort
 from ...ingress.ports.serving_replicas import ServingReplicas, published_ports
 from ...runtimes.interface import DesiredReplica, ObservedReplica
 from ...system import Context
@@ -52,6 +52,7 @@ class EnginePorts:
         self.statuses: tuple[PortStatus, ...] = ()
         self.failing: tuple[FailingPort, ...] = ()
         self.paths: tuple[ReplicaPaths, ...] = ()
+        self.broken: tuple[BrokenPort, ...] = ()
         self.listening = listening
 
     def assigned(self) -> None:
@@ -123,6 +124,7 @@ class EnginePorts:
                 self._emit(port)
         self.statuses, self.failing = message.ports, message.clients.failing
         self.paths = message.clients.replicas
+        self.broken = message.clients.broken
         self._table.visits = message.clients.visits
         self.listening.doubt(message.clients.refusing)
         self._refresh()

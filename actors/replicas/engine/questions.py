@@ -29,6 +29,7 @@ from ..runtime_calls import RuntimeCalls
 from ..usage import used_by_service
 from ..volumes.engine_volumes import EngineVolumes
 from .answers import (
+    broken_view,
     engine_health,
     failing_view,
     paths_view,
@@ -137,6 +138,8 @@ class EngineQuestions:
             health["failing"] = [failing_view(port) for port in self._ports.failing if port.cluster == question.cluster]
             if paths := [paths_view(replica) for replica in self._ports.paths if replica.cluster == question.cluster]:
                 health["paths"] = paths
+            if broken := [broken_view(port) for port in self._ports.broken if port.cluster == question.cluster]:
+                health["broken_paths"] = broken
             if not self._table.away and not name_on_engine("", question.cluster):
                 health["strays"] = [
                     {"name": stray.name, "stack": stray.stack, "service": stray.service}

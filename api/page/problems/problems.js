@@ -30,6 +30,7 @@ const WORDS = {
   'guard-pending': 'protection pending',
   'broken-check': 'health check broken',
   'replica-fails': 'a replica is failing',
+  'path-fails': 'a path is failing',
 };
 
 /** Its kind in a few words. */
