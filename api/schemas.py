@@ -137,7 +137,7 @@ class RequestLine(msgspec.Struct, kw_only=True):
     path: str
     """Without the query string."""
     status: int
-    """499 if the visitor has left before the answer began."""
+    """499 if the visitor has left before the answer began, and 502 if the replica has broken it off."""
     duration_ms: int
     size_bytes: int
     """The size of the answer, with its headers."""

@@ -3,7 +3,7 @@
 This is run as a script, so that requests are recorded while the server restarts. HAProxy drops lines rather than wait
 for the pipe, so no disk can delay a request. The process sleeps while there are no requests, and ends with HAProxy.
 
-    lock         locked while the process runs
+    lock         locked while the process runs. Contains its `REVISION`
     TIME.log     lines from this time on. Times are microseconds since 1970, and rise from line to line:
                  TIME CLUSTER/STACK/SERVICE REPLICA VISITOR DOMAIN METHOD PATH STATUS 12ms 345B
                  TIME !        lines before this one were lost
@@ -28,6 +28,8 @@ MAX_FILE_BYTES = 4 << 20
 MAX_DAYS = 30
 PIPE_BYTES = 1 << 20
 LINES, COUNTS, LOCK, DELETED = ".log", ".counts", "lock", "deleted"
+REVISION = b"1"
+"""Incremented when the stored lines change. The process outlives an upgrade, so the server replaces an older one."""
 GAP = b"!"
 UNLOGGED = "unlogged"
 """The owner of a route whose requests are left out."""
@@ -46,6 +48,8 @@ _CLOCK_STEP_US = 60_000_000
 _UNPRINTABLE = re.compile(rb"[^!-~]")
 _LEFT = (b"CC", b"CH", b"CQ")
 """HAProxy's states for a visitor who has left before the answer began."""
+_BROKEN_OFF = (b"SD", b"sD", b"SL")
+"""HAProxy's states for a replica that has hung up, or has timed out, after its answer began."""
 _UNLOGGED = UNLOGGED.encode()
 
 
@@ -57,6 +61,9 @@ def main() -> None:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         return
+    with suppress(OSError):  # The disk may be full.
+        os.ftruncate(lock, 0)
+        os.write(lock, REVISION)
     os.set_blocking(0, True)
     # A pipe is kept in pages that lines do not fill, so HAProxy may have dropped some if it is nearly full.
     nearly_full = fcntl.fcntl(0, fcntl.F_GETPIPE_SZ) * 3 // 4
@@ -105,7 +112,11 @@ class Writer:
         logged, owner, state, code, took, size, replica, visitor, domain, method, path = line.split(b" ")
         if owner == _UNLOGGED:
             return
-        status = 499 if state in _LEFT else max(0, int(code))
+        status = max(0, int(code))
+        if state in _LEFT:
+            status = 499
+        elif state in _BROKEN_OFF and 200 <= status < 400:  # Neither a WebSocket's end, nor an upload that was refused.
+            status = 502
         took_ms = max(0, int(took))
         texts = b" ".join([_as_text(replica), _as_text(visitor), _as_text(domain), _as_text(method), _as_text(path)])
         time_us = self._next_time(int(logged))

@@ -107,6 +107,11 @@ class DesiredReplica(msgspec.Struct, frozen=True, kw_only=True):
         return self.like_compose is not None and self.slot in self.like_compose.stopped_slots
 
     @property
+    def name_number(self) -> int:
+        """The number in its name, such as `shop_web.2`, for `ps`, logs and the status."""
+        return self.slot if self.like_compose is None else self.like_compose.number_replica(self.slot)
+
+    @property
     def service_version(self) -> tuple[str, str, int]:
         """The cluster, the service, and its version, which all replicas with the same template share."""
         return self.key.cluster, self.service, self.version

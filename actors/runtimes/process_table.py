@@ -136,6 +136,17 @@ def find_children(folder: Path, marker: str, name: str) -> list[tuple[int, list[
     return [(pid, arguments) for _, pid, arguments in sorted(children)]
 
 
+def find_scripts(folder: Path, name: str) -> list[int]:
+    """Find the processes that run in `folder`, and whose last argument is a path to a file called `name`."""
+    pids = []
+    for pid, _ in _everything():
+        with suppress(OSError):  # The process has ended, or belongs to another user.
+            has_script = (_PROC / str(pid) / "cmdline").read_bytes().endswith(f"/{name}\0".encode())
+            if has_script and (_PROC / str(pid) / "cwd").samefile(folder):
+                pids.append(pid)
+    return pids
+
+
 def session_members(session: int) -> list[int]:
     """List the processes of a session. A session has the ID of its first process."""
     return [pid for pid, fields in _everything() if int(fields[3]) == session]

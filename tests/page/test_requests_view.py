@@ -29,8 +29,11 @@ import os
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 class Site(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
     def do_GET(self):
         self.send_response(500 if self.path.startswith("/broken") else 204)
+        self.send_header("Content-Length", "0")
         self.end_headers()
 
 ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Site).serve_forever()
@@ -96,6 +99,17 @@ def test_a_service_s_page_shows_its_requests_as_text_and_charts_them(sites: Prog
     expect(lines).to_contain_text(f"GET {ODD} 500")
     expect(lines).not_to_contain_text("/of-shop")
     assert lines.locator("img").count() == 0
+
+
+def test_a_steady_rate_stays_level_in_the_unfinished_minute(sites: Program, visit) -> None:
+    page = visit(url=f"http://localhost:{sites.port}/#token=secret")
+    rates = page.evaluate(
+        """async () => {
+          const { ratesOf } = await import('/page/services/traffic.js');
+          return [0, 15, 45].map((age) => ratesOf({ interval_s: 60, ages_s: [age + 60, age] }, [120, 2 * age]));
+        }"""
+    )
+    assert rates == [[120, 120]] * 3
 
 
 def test_python_and_the_command_line_select_the_same_requests(sites: Program) -> None:

@@ -24,15 +24,19 @@ HAS_HAPROXY = shutil.which("haproxy", path="/usr/sbin:" + os.environ["PATH"]) is
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not HAS_HAPROXY, reason="apt-get install haproxy")]
 REPLICA = """
 import os
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 class Page(BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(self.headers["X-Forwarded-For"].encode())
+    protocol_version = "HTTP/1.1"
 
-HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Page).serve_forever()
+    def do_GET(self):
+        visitor = self.headers["X-Forwarded-For"].encode()
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(visitor)))
+        self.end_headers()
+        self.wfile.write(visitor)
+
+ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Page).serve_forever()
 """
 
 

@@ -46,7 +46,7 @@ def published_ports(
             if seen is not None and seen.address and outside:
                 backend = Backend(host=seen.address, port=outside, proxy_protocol=port.proxy_protocol)
                 backends.append((backend, wanted.number, wanted.version))
-                names[backend] = f"{seen.service}.{seen.number or seen.slot}"
+                names[backend] = f"{wanted.service}.{wanted.name_number}"
     return tuple(
         PublishedPort(
             cluster=cluster,

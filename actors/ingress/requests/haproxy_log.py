@@ -11,6 +11,8 @@ from pathlib import Path
 from urllib.parse import quote
 
 from ...programs import request_log
+from ...runtimes.process_table import find_scripts
+from ...runtimes.supervision import end_process
 from ..daemon import DaemonFolder, detach, spawn
 
 FOLDER = "requests"
@@ -75,10 +77,12 @@ class LogWriter:
             os.close(pipe)
 
     def ensure_running(self) -> None:
-        """Start the process unless there is one. If that fails, the next call tries again."""
+        """Start the process unless there is a current one. If that fails, the next call tries again."""
         if self._process is not None and self._process.poll() is None:
             return
         with suppress(OSError):
+            if self._is_locked():
+                self._end_outdated()
             if self._is_locked():
                 return
             pipe = os.open(self._folder.path / _PIPE, os.O_RDONLY | os.O_NONBLOCK)
@@ -86,6 +90,12 @@ class LogWriter:
                 self._process = spawn([sys.executable, "-I", "-S", request_log.__file__], self._folder, stdin=pipe)
             finally:
                 os.close(pipe)
+
+    def _end_outdated(self) -> None:
+        """End the process of another version. New lines wait in the pipe for its successor."""
+        if (self._folder.path / request_log.LOCK).read_bytes() != request_log.REVISION:
+            for pid in find_scripts(self._folder.path, Path(request_log.__file__).name):
+                end_process(pid)
 
     def _is_locked(self) -> bool:
         """Check whether a log process from an earlier start of this program still holds the lock."""

@@ -21,10 +21,18 @@ from .domain_clients import (
     add_header,
     header_for_client,
     is_of_domain,
-    skip_interim_answers,
 )
 from .forwarding import Forwarded
-from .http_answers import END_BYTES, END_OF_HEADERS, HEAD_BYTES, HTTP, STATUS, UPGRADED, is_unfinished
+from .http_answers import (
+    END_BYTES,
+    END_OF_HEADERS,
+    HEAD_BYTES,
+    HTTP,
+    STATUS,
+    UPGRADED,
+    is_unfinished,
+    skip_interim_answers,
+)
 from .loop import IN, OUT, Loop
 from .next_replica import Replica
 from .probes import Probes
@@ -117,6 +125,7 @@ class Side:
         "heard_at",
         "is_asking",
         "is_forwarded",
+        "is_interim",
         "is_of_domain",
         "loop",
         "may_move",
@@ -160,6 +169,8 @@ class Side:
         """For a replica: the beginning of its answer."""
         self.end = bytearray()
         """For a replica: the end of its answer, if it is longer than `head` and known."""
+        self.is_interim = False
+        """For a replica: whether it has only sent interim answers to the last request, such as `103 Early Hints`."""
         self.asked = b""
         """For a replica: the `question` that it answers."""
         self.visitor: bytes | None = None
@@ -240,20 +251,10 @@ class Side:
             elif self.question:
                 self.pipelines = self.pipelines or END_OF_HEADERS in self.question
                 self.question = b""
-        elif self.streak:
+        elif self.streak and not self.is_interim:
             self.end = _BUFFER[size - END_BYTES : size] if size >= END_BYTES else self._end_with(size)
         else:
-            # This is the replica's first data since the client sent some.
-            before = self.head
-            self.head = _BUFFER[: size if size < HEAD_BYTES else HEAD_BYTES]
-            self.asked = other.question
-            other.question = b""
-            if size > HEAD_BYTES:
-                self.end = _BUFFER[size - END_BYTES : size]
-            if self.head.startswith(HTTP):
-                self.connection.count_answer(self.head)
-            elif before.startswith(HTTP):
-                other.pipelines = True  # This is the rest of an earlier answer.
+            self._store_head(size)
         self.streak += size
         self.passed += size
         other.streak = 0
@@ -269,6 +270,26 @@ class Side:
         if sent < size:
             other.unsent = bytes(_VIEW[sent:size])
             self._hold()
+
+    def _store_head(self, size: int) -> None:
+        """Store and count the beginning of a replica's answer, which is its first data since the client sent some."""
+        other = self.other
+        if not self.is_interim:
+            self.asked = other.question
+            other.question = b""
+        start = skip_interim_answers(_BUFFER, size)
+        self.is_interim = start == size
+        self.streak = -start  # Interim answers do not count towards the length of the final one.
+        if self.is_interim:
+            return
+        before = self.head or b""
+        self.head = _BUFFER[start : size if size - start < HEAD_BYTES else start + HEAD_BYTES]
+        if size - start > HEAD_BYTES:
+            self.end = _BUFFER[size - END_BYTES : size]
+        if self.head.startswith(HTTP):
+            self.connection.count_answer(self.head)
+        elif before.startswith(HTTP):
+            other.pipelines = True  # This is the rest of an earlier answer.
 
     def _has_rare_method(self, size: int) -> bool:
         """Check for a request such as PROPFIND, which HAProxy sends at the beginning of a connection."""
@@ -304,7 +325,7 @@ class Side:
         """Whether the client has received its answer and is sending the next HTTP request, which another replica can
         answer. Other protocols may depend on the connection, so their clients stay with their replica."""
         other = self.other
-        if self.pipelines or self.heard_at >= other.heard_at:
+        if self.pipelines or other.is_interim or self.heard_at >= other.heard_at:
             return False
         if not self.socket.recv(16, socket.MSG_PEEK).startswith(_REQUESTS):
             return False
@@ -478,9 +499,17 @@ class Connection:
         """Whether the replica still has to answer the client, or is in the middle of an answer. This is inferred from
         which side sent data last."""
         client, server = self.client, self.server
-        if client.unsent or client.piped or client.heard_at >= server.heard_at:
+        if client.unsent or client.piped or server.is_interim or client.heard_at >= server.heard_at:
             return True
         return self.shared.loop.now - server.heard_at < _PAUSE_S
+
+    def is_streaming(self) -> bool:
+        """Whether an HTTP answer has begun, and is not known to have ended. A WebSocket is no such answer."""
+        server = self.server
+        if server.has_ended or not (server.head and server.head.startswith(HTTP)) or server.head.startswith(UPGRADED):
+            return False
+        is_open = is_unfinished(server.asked, server.head, server.streak, server.end)
+        return is_open is not False and not self.client.pipelines
 
     def is_answered(self) -> bool:
         """Whether the client's last HTTP request has an answer, all of which has been passed on."""
@@ -490,7 +519,10 @@ class Connection:
         return is_unfinished(server.asked, server.head, server.streak, server.end) is False
 
     def can_splice(self) -> bool:
-        """Whether the kernel can move the data, which it cannot if the data has to be encrypted."""
+        """Whether the kernel can move the data, which it cannot if the data has to be encrypted. A replica that will be
+        stopped is read instead, to see where its answers end."""
+        if self.replica.left_at is not None:
+            return False
         sockets = self.client.socket, self.server.socket
         return self.shared.pipes.can_splice and not any(isinstance(stream, Tunnel) for stream in sockets)
 

@@ -183,6 +183,7 @@ class OpenPorts:
             if here is None:
                 here = self._here[wanted_port["name"]] = self._port(wanted_port["protocol"], [])
             here.serve(_replicas(wanted_port))
+            here.replicas.is_served_elsewhere = bool(wanted_port["elsewhere"])
             _describe_replicas(here.replicas, wanted_port)
         return [self._serve_one(port) for port in wanted]
 

@@ -210,6 +210,10 @@ class _Session:
         """Whether an answer may still arrive."""
         return self._port.shared.loop.now - self.asked_at < _ANSWER_S
 
+    def is_streaming(self) -> bool:
+        """See `Connection.is_streaming`."""
+        return False
+
     def close(self) -> None:
         """Remove the client."""
         if self._port.sessions.pop(self._client, None) is not None:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from .agreed import DOMAIN_SOURCE, REPLICA_HEADER, SOURCES
 from .budget import Budget
 from .forwarding import Forwarded
-from .http_answers import END_OF_HEADERS, HTTP, INTERIM
+from .http_answers import HTTP
 from .loop import IN, Loop
 from .tunnel import Stream
 
@@ -56,18 +56,6 @@ def header_for_client(client: Stream, header: bytes) -> bytes:
 def header_naming(name: str) -> bytes:
     """Return the header that tells HAProxy who has answered."""
     return f"{REPLICA_HEADER}: {name[:MAX_NAME]}\r\n".encode("ascii", "replace")
-
-
-def skip_interim_answers(buffer: bytearray, size: int) -> int:
-    """Return where the final answer begins, after any interim answers such as `100 Continue`. That is `size` if it has
-    not begun."""
-    start = 0
-    while INTERIM.match(buffer, start, size):
-        end = buffer.find(END_OF_HEADERS, start, size)
-        if end < 0:
-            return size
-        start = end + len(END_OF_HEADERS)
-    return start
 
 
 def add_header(buffer: bytearray, start: int, size: int, header: bytes) -> int:

@@ -87,6 +87,8 @@ class PortReplicas:
         """The current replicas on this host that answer or, if there are none, the other hosts that answer."""
         self.leaving: list[Replica] = []
         self.name = ""
+        self.is_served_elsewhere = False
+        """Whether other hosts have replicas, which are not `current` in a port for their own forwarded clients."""
         self.traffic = Traffic()
         self.versions = VersionChoice(loop)
         self._loop = loop
@@ -149,10 +151,16 @@ class PortReplicas:
         self._loop.say(f"replica cannot be reached replica={replica}: {reason}")
 
     def busy(self) -> list[tuple[str, int]]:
-        """List the replicas that will be stopped but still answer requests."""
+        """List the replicas that will be stopped but still answer requests. A stream may never end, so it only counts
+        while another replica takes the new clients."""
+        has_successor = bool(self.current) or self.is_served_elsewhere
+
+        def is_busy(session: Any) -> bool:
+            return bool(session.is_busy() or (has_successor and session.is_streaming()))
+
         self.leaving = [replica for replica in self.leaving if replica.sessions]
         recent = [replica for replica in self.leaving if self._loop.now - (replica.left_at or 0.0) < LEAVE_S]
-        return [replica.address for replica in recent if any(session.is_busy() for session in replica.sessions)]
+        return [replica.address for replica in recent if any(map(is_busy, replica.sessions))]
 
     def sessions(self) -> list[Any]:
         """List the sessions of all clients."""

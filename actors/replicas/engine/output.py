@@ -68,8 +68,7 @@ class EngineOutput:
         """Add what the engine's list may not say about a replica."""
         if (wanted := self._wanted.get(replica.id)) is None:
             return replica
-        number = wanted.like_compose.number_replica(wanted.slot) if wanted.like_compose else 0
-        return replace(replica, number=number, version=wanted.version, stack=wanted.stack)
+        return replace(replica, number=wanted.name_number, version=wanted.version, stack=wanted.stack)
 
     def store(self, replica: ObservedReplica, then: Callable[[], None]) -> None:
         """Store the last output of a replica that has ended, and call back."""

@@ -27,6 +27,13 @@ const METRICS = [
   },
 ];
 
+/** Turns counts into rates per minute. The last interval is not over, so the end of the one before completes it. */
+export function ratesOf({ interval_s: intervalS, ages_s: agesS }, counts) {
+  const missing = Math.max(0, 1 - agesS.at(-1) / intervalS);
+  const whole = [...counts.slice(0, -1), counts.at(-1) + missing * counts.at(-2)];
+  return whole.map((count) => count * 60 / intervalS);
+}
+
 export class Traffic {
   #views = [];
   #asked = [];
@@ -53,10 +60,7 @@ export class Traffic {
   /** The parts for the grid of CPU and memory. Nothing until there has been a request. */
   draw() {
     if (!this.#views.some((view) => view.requests.some(Boolean))) return null;
-    const valuesOf = (
-      view,
-      { field, isRate },
-    ) => (isRate ? view[field].map((count) => count * 60 / view.interval_s) : view[field]);
+    const valuesOf = (view, { field, isRate }) => (isRate ? ratesOf(view, view[field]) : view[field]);
     const part = (metric) =>
       h(
         'div',

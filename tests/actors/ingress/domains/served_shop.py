@@ -49,7 +49,8 @@ class Received(NamedTuple):
 
 
 class Handler(BaseHTTPRequestHandler):
-    """/die hangs up after the request, /reset in the middle of it, and /500 is answered with that status."""
+    """/die hangs up after the request, /reset in the middle of it, and /half in the middle of the answer. /500 is
+    answered with that status."""
 
     protocol_version = "HTTP/1.1"
     server: Any
@@ -65,7 +66,8 @@ class Handler(BaseHTTPRequestHandler):
             self.close_connection = True
             return
         self.send_response(int(self.path[1:]) if self.path[1:].isdecimal() else 200)
-        self.send_header("Content-Length", "2")
+        self.close_connection = self.path == "/half"
+        self.send_header("Content-Length", "4" if self.close_connection else "2")
         self.end_headers()
         self.wfile.write(b"ok")
 

@@ -16,7 +16,7 @@ from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.readiness import READY_PATH
 from raftyard.actors.ingress.requests.reading import read_page
 from raftyard.actors.messages.request_log import ReadRequests
-from raftyard.actors.programs.request_log import UNLOGGED
+from raftyard.actors.programs.request_log import LOCK, UNLOGGED
 
 pytestmark = [pytest.mark.slow, needs_haproxy]
 
@@ -63,6 +63,14 @@ def test_each_request_is_logged_with_its_owner_and_replica_but_without_secrets(s
     ]
 
 
+@pytest.mark.parametrize("version", ["--http1.1", "--http2"])
+def test_an_answer_that_its_replica_breaks_off_is_an_error(shop: Shop, version: str) -> None:
+    for domain in ("plain.test", "https.test"):
+        shop.curl(domain, "/half", options=version)
+        shop.curl(domain, "/", options=version)
+    assert sorted(line.split()[-2:] for line in logged(shop)) == [["/", "200"]] * 2 + [["/half", "502"]] * 2
+
+
 def test_odd_and_long_paths_stay_text_in_one_line(shop: Shop) -> None:
     get(shop, b"/<b>\"'\\%0A")
     get(shop, b"/" + b"x" * 9_000)
@@ -90,6 +98,19 @@ def test_requests_neither_wait_for_the_writer_nor_get_lost_while_it_is_replaced(
     shop.haproxy = HAProxy(shop.folder, shop.addresses)
     shop.haproxy.serve(shop.routes, shop.certificates)
     assert [line.split()[-2] for line in logged(shop)] == ["/meanwhile"]
+
+
+@pytest.mark.parametrize("is_outdated", [False, True])
+def test_the_writer_outlives_a_restart_but_not_an_upgrade(shop: Shop, is_outdated: bool) -> None:
+    writer = shop.haproxy._log_writer._process
+    assert logged(shop) == []
+    if is_outdated:
+        (shop.haproxy.request_log / LOCK).write_bytes(b"")  # as in 0.7.0
+    shop.haproxy = HAProxy(shop.folder, shop.addresses)
+    shop.haproxy.serve(shop.routes, shop.certificates)
+    assert (writer.poll() is not None) == is_outdated
+    shop.curl("plain.test", "/after")
+    until(lambda: any("/after" in line for line in logged(shop)))
 
 
 def test_the_writer_ends_with_haproxy(shop: Shop) -> None:

@@ -85,16 +85,14 @@ def replica(tls: ssl.SSLContext | None = None) -> int:
 
     def answer(connection: socket.socket, client: Any) -> None:
         with suppress(OSError), connection if tls is None else tls.wrap_socket(connection, server_side=True) as secured:
-            asked = b""
-            while b"\r\n\r\n" not in asked and (part := secured.recv(65_536)):
-                asked += part
-            if asked.startswith(b"PRI * HTTP/2.0"):
-                answer_with_http2(secured, asked[24:])
-                return
-            cookie = b"Set-Cookie: a=%s\r\n" % (b"x" * 32_000) * (b"/large" in asked)
-            body = client[0].encode() + b"\n" + asked
-            head = b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n" % len(body)
-            secured.sendall(head + cookie + b"\r\n" + body)
+            while asked := read_request(secured):
+                if asked.startswith(b"PRI * HTTP/2.0"):
+                    answer_with_http2(secured, asked[24:])
+                    return
+                cookie = b"Set-Cookie: a=%s\r\n" % (b"x" * 32_000) * (b"/large" in asked)
+                body = client[0].encode() + b"\n" + asked
+                head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n" % len(body)
+                secured.sendall(head + cookie + b"\r\n" + body)
 
     def accept() -> None:
         while True:
@@ -102,6 +100,13 @@ def replica(tls: ssl.SSLContext | None = None) -> int:
 
     Thread(target=accept, daemon=True).start()
     return int(listener.getsockname()[1])
+
+
+def read_request(connection: socket.socket) -> bytes:
+    asked = b""
+    while b"\r\n\r\n" not in asked and (part := connection.recv(65_536)):
+        asked += part
+    return asked
 
 
 def answer_with_http2(connection: socket.socket, received: bytes) -> None:
