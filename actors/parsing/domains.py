@@ -12,6 +12,7 @@ import msgspec
 from ..state.specs.credentials import HIDDEN
 from ..state.specs.domains import port_of, with_ports
 from ..state.specs.service import Domain, ServiceSpec
+from .domain_answers import answer_faults, list_headers
 from .errors import InvalidCall
 from .passwords import MOST_USERS, fault_of, hashed, is_plain
 
@@ -40,6 +41,8 @@ def spelled_out(domain: object) -> object:
         said["allow"] = [network.strip() for network in allow.split(",")]
     if isinstance(password := said.get("password"), str):
         said["password"] = [password]
+    if isinstance(headers := said.get("headers"), Mapping):
+        said["headers"] = list_headers(headers)
     # Otherwise, a list that is empty by mistake would let everybody in.
     return said | {key: [""] for key in ("allow", "password") if said.get(key) in ([], ())}
 
@@ -72,6 +75,7 @@ def domain_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
         if taken.setdefault((domain.name, domain.path), i) != i:
             yield InvalidCall(path, f"{domain.name}{domain.path} is listed twice", "list it once")
         yield from _setting_faults(domain, path)
+        yield from answer_faults(domain, path)
     # Domains share equal lists of hashes, but a password has another hash for each domain.
     lists = {(domain.password, domain.name if any(map(is_plain, domain.password)) else "") for domain in spec.domains}
     if (users := sum(len(logins) for logins, _ in lists)) > MOST_USERS:

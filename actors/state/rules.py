@@ -282,6 +282,8 @@ class Rules(IntEnum):
     REPAIRED_RELEASES_STAY_FAILED = 19
     """A retry does not clear a release once a later one has replaced a dependency (`releases/older_failures.py`)."""
 
+    DOMAINS_CHANGE_ANSWERS = 20
+    """A domain can have compression, headers, and a page for status 503."""
     VERSIONS_ARE_ADMITTED = 20
     """Services record which version may run, as the leader has decided (`admission/gate.py`)."""
     FAILURES_ARE_FINAL = 20

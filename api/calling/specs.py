@@ -120,6 +120,9 @@ class Domain(TypedDict, total=False):
     strip_prefix: bool
     protocol: Literal["http", "https", "grpc"]
     sticky: bool
+    compress: bool
+    headers: list[str] | tuple[str, ...]
+    unavailable_page: str
 
 
 class Placement(TypedDict, total=False):

@@ -12,13 +12,15 @@ from pathlib import Path
 
 from ...state.specs.domains import wildcard_of
 from ...state.specs.service import Domain
-from .haproxy_forwarding import FRESH, GRPC, Way, relay_sections, to_grpc_server, to_proxy, to_relay
+from .haproxy_answers import compression_rules, header_rules, page_rules
+from .haproxy_forwarding import FRESH, GRPC, Way, relay_sections, take_replica_name, to_grpc_server, to_proxy, to_relay
 from .haproxy_routes import (
     PLAIN,
     PLAIN_RELAYED,
     ROUTES,
     backend_of,
     description_of,
+    is_known_to_proxy,
     is_plain,
     is_relayed,
     may_serve_grpc,
@@ -51,7 +53,8 @@ def backends_of(routes: Sequence[Route], visitor: str) -> str:
     for route in own:
         rules = [*_rules(route, visitor, has_paths=route.domain in with_paths)]
         lines.append(description_of(route))
-        lines += _twins(backend_of(route), rules, _way_of(route), has_relay=is_relayed(route))
+        compresses = route.settings is not None and route.settings.compress
+        lines += _twins(backend_of(route), rules, _way_of(route), has_relay=is_relayed(route), compresses=compresses)
         if may_serve_grpc(route) and (way := _way_of(route)):
             lines += [f"backend {backend_of(route)}{GRPC}", *rules, *to_grpc_server(way)]
     lines += relay_sections([way for route in own if is_relayed(route) and (way := _way_of(route))])
@@ -66,20 +69,25 @@ def answer(status: int, text: str) -> str:
 def _way_of(route: Route) -> Way | None:
     """Return how the replicas of a route are reached, or None for a redirect."""
     settings = route.settings or Domain(name=route.domain)
-    return None if settings.redirect else Way(settings.protocol, settings.sticky)
+    return None if settings.redirect else Way(settings.protocol, settings.sticky, is_known_to_proxy(route))
 
 
-def _twins(name: str, rules: Sequence[str], way: Way | None, *, has_relay: bool) -> Iterator[str]:
+def _twins(
+    name: str, rules: Sequence[str], way: Way | None, *, has_relay: bool, compresses: bool = False
+) -> Iterator[str]:
     """Yield the lines of a backend, and of its twin for unsafe methods."""
     for is_fresh in (False, True):
         yield f"backend {name}{FRESH if is_fresh else ''}"
         yield from rules
+        if compresses:
+            yield from compression_rules()
         if way is not None:
-            yield from to_relay(way) if has_relay else to_proxy(way, is_fresh=is_fresh)
+            yield from to_relay(way, compresses=compresses) if has_relay else to_proxy(way, is_fresh=is_fresh)
 
 
 def _rules(route: Route, visitor: str, *, has_paths: bool) -> Iterator[str]:
     settings = route.settings or Domain(name=route.domain)
+    yield from header_rules(settings)
     yield "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower"
     if route.is_strict:
         yield from _strictness(route, has_paths=has_paths)
@@ -93,16 +101,21 @@ def _rules(route: Route, visitor: str, *, has_paths: bool) -> Iterator[str]:
         yield f"  http-request set-header X-Forwarded-Prefix {settings.path}"
     if settings.redirect:
         yield from _redirect(settings)
+    elif settings.unavailable_page:
+        yield from _forwarding(4, refusal="http-request deny deny_status 503")
+        yield from page_rules(settings)
     else:
         yield from _forwarding(4)
 
 
-def _forwarding(field: int) -> Iterator[str]:
-    """Yield the rules that forward to the host in this field of the map, and to the port in the next field."""
+def _forwarding(field: int, refusal: str = "") -> Iterator[str]:
+    """Yield the rules that forward to the host in this field of the map, and to the port in the next field.
+    `refusal` replaces the rule that answers if there is no port."""
     host, port = f"var(txn.to),field({field},|)", f"var(txn.to),field({field + 1},|)"
-    yield f"  {answer(503, 'No replica is running.')} if {{ {port} -m str 0 }}"
+    yield f"  {refusal or answer(503, 'No replica is running.')} if {{ {port} -m str 0 }}"
     yield f"  http-request set-dst {host}"
     yield f"  http-request set-dst-port {port}"
+    yield from take_replica_name()
 
 
 def _redirect(settings: Domain) -> Iterator[str]:

@@ -9,6 +9,7 @@ from hashlib import sha256
 import msgspec
 
 from ..requests.haproxy_log import log_rules
+from .haproxy_answers import TO_HTTPS, count_header_bytes
 from .haproxy_backends import AS_WILDCARD, answer, backends_of, scripts_of
 from .haproxy_forwarding import FRESH, GRPC, IS_GRPC, IS_SAFE
 from .haproxy_readiness import ASKS_READY, BACKEND, READINESS
@@ -24,6 +25,8 @@ MOST_PROXIES = 4
 """How many trusted proxies in a row a request can pass."""
 MAX_OLD_HOURS = 24
 """How long a process that was replaced may finish its connections."""
+_BUFFER_BYTES, _RESERVED_BYTES = 34_816, 1_024
+_BACKEND = "var(txn.to),field(3,|)"
 _HOST = "req.fhdr(host),field(1,:),lower"
 
 
@@ -42,17 +45,20 @@ def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool
     """Return the text of the configuration file. The control socket has another name in each version of it, so that a
     new process can take over from an old one."""
     if addresses.trusted_proxies:
-        rules = [*_find_visitor(addresses), *_look_up(routes), *_behind_proxies(addresses)]
+        rules = [*_find_visitor(addresses), *_look_up(routes), *_behind_proxies(addresses, routes)]
     else:
-        rules = [*_look_up(routes), *_directly(addresses)]
+        rules = [*_look_up(routes), *_directly(addresses, routes)]
     if addresses.has_request_log:
         rules = log_rules("txn.visitor" if addresses.trusted_proxies else "sess.client") + rules
     rules += _choose_backend(routes)
     visitor = "var(txn.visitor)" if addresses.trusted_proxies else "src"
+    header_bytes = count_header_bytes(routes)
     text = _CONFIG.format(
         # After it has opened its ports, HAProxy needs no privileges.
         user="  uid 65534\n  gid 65534\n" if is_root else "",
         old_hours=MAX_OLD_HOURS,
+        buffer_bytes=_BUFFER_BYTES + header_bytes,
+        reserved_bytes=_RESERVED_BYTES + header_bytes,
         scripts=scripts_of(routes),
         http="\n".join(_bind(host, addresses.http_port) for host in addresses.hosts),
         https="\n".join(f"{_bind(host, addresses.https_port)} {_TLS}" for host in addresses.hosts),
@@ -98,17 +104,16 @@ def _look_up(routes: Sequence[Route]) -> Iterator[str]:
 
 def _choose_backend(routes: Sequence[Route]) -> Iterator[str]:
     """Yield the rules that choose among the backends of a request's route."""
-    name = "var(txn.to),field(3,|)"
     if with_grpc := [backend_of(route) for route in routes if may_serve_grpc(route)]:
-        yield from (f"acl may_serve_grpc {name} -m str {backend}" for backend in with_grpc)
-        yield f"use_backend %[{name}]{GRPC} if METH_POST {IS_GRPC} may_serve_grpc"
-    yield f"use_backend %[{name}]{FRESH} unless {IS_SAFE} or {{ {ASKS_READY} }}"
-    yield f"use_backend %[{name}]"
+        yield from (f"acl may_serve_grpc {_BACKEND} -m str {backend}" for backend in with_grpc)
+        yield f"use_backend %[{_BACKEND}]{GRPC} if METH_POST {IS_GRPC} may_serve_grpc"
+    yield f"use_backend %[{_BACKEND}]{FRESH} unless {IS_SAFE} or {{ {ASKS_READY} }}"
+    yield f"use_backend %[{_BACKEND}]"
 
 
-def _directly(addresses: WebAddresses) -> Iterator[str]:
+def _directly(addresses: WebAddresses, routes: Sequence[Route]) -> Iterator[str]:
     """Yield the rules for visitors who connect directly. They replace the headers that a visitor could have forged."""
-    yield f"{_to_https(addresses.https_port)} unless {{ ssl_fc }} or needs_no_tls"
+    yield from _to_https(addresses.https_port, "!{ ssl_fc } !needs_no_tls", routes)
     yield _DROP_FORWARDED
     yield from _DROP_OTHERS
     yield "http-request add-header X-Forwarded-For %[var(sess.client)]"
@@ -129,21 +134,29 @@ def _find_visitor(addresses: WebAddresses) -> Iterator[str]:
         yield f"http-request set-var(txn.visitor) 'req.hdr(X-Forwarded-For,-{hop}),{without_port}' if is_proxy"
 
 
-def _behind_proxies(addresses: WebAddresses) -> Iterator[str]:
+def _behind_proxies(addresses: WebAddresses, routes: Sequence[Route]) -> Iterator[str]:
     """Yield the rules for a web server behind trusted proxies, whose headers are believed."""
     yield f"{_DROP_FORWARDED} unless is_trusted"
     yield from _DROP_OTHERS
     yield "acl has_scheme req.hdr(X-Forwarded-Proto) -m found"
-    yield f"{_to_https(443)} if has_scheme !{{ req.hdr(X-Forwarded-Proto,1) -m str -i https wss }} !needs_no_tls"
-    yield f"{_to_https(addresses.https_port)} unless {{ ssl_fc }} or has_scheme or needs_no_tls"
+    yield from _to_https(443, "has_scheme !{ req.hdr(X-Forwarded-Proto,1) -m str -i https wss } !needs_no_tls", routes)
+    yield from _to_https(addresses.https_port, "!{ ssl_fc } !has_scheme !needs_no_tls", routes)
     yield "http-request set-header X-Forwarded-For %[var(txn.visitor)]"
     yield "http-request set-header X-Real-IP %[var(txn.visitor)]"
     yield "http-request set-header X-Forwarded-Proto https"
     yield "http-request add-header X-Forwarded-Host %[req.fhdr(host)] unless { req.hdr(X-Forwarded-Host) -m found }"
 
 
-def _to_https(port: int) -> str:
-    return f"http-request redirect location https://%[{_HOST}]{'' if port == 443 else f':{port}'}%[pathq] code 308"
+def _to_https(port: int, condition: str, routes: Sequence[Route]) -> Iterator[str]:
+    """Yield the rules that redirect to HTTPS. A route with headers does that in its backend, which adds them."""
+    location = f"https://%[{_HOST}]{'' if port == 443 else f':{port}'}%[pathq]"
+    with_headers = [backend_of(route) for route in routes if route.settings is not None and route.settings.headers]
+    if not with_headers:
+        yield f"http-request redirect location {location} code 308 if {condition}"
+        return
+    yield from (f"acl has_headers {_BACKEND} -m str {backend}" for backend in with_headers)
+    yield f"http-request redirect location {location} code 308 if {condition} !has_headers"
+    yield f"http-request set-var-fmt({TO_HTTPS}) {location} if {condition}"
 
 
 # Programs that follow CGI treat underscores like hyphens. These rules are faster than one regular expression.
@@ -163,7 +176,8 @@ global
   hard-stop-after {old_hours}h
   fd-hard-limit 40000
   httpclient.ssl.verify none
-  tune.bufsize 34816
+  tune.bufsize {buffer_bytes}
+  tune.maxrewrite {reserved_bytes}
   tune.http.maxhdr 200
   tune.h2.initial-window-size 4194304
 {user}{scripts}defaults

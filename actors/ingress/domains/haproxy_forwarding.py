@@ -7,7 +7,7 @@ the request. So HAProxy must never meet a replica's hang-up while it faces a vis
 - The proxy answers with 502 in the replica's place, after it has repeated a GET once. It recognizes HAProxy by its
   source address (`programs/proxy/domain_clients.py`).
 - Where the proxy cannot do so, requests pass the relay: a second frontend of the same HAProxy, to which each of them
-  is the first of a connection with HTTP/1.
+  is the first of a connection with HTTP/1. Routes with compression pass it, too (`haproxy_answers.py`).
 
 A replica may close an idle connection just when a request is sent. That looks like a hang-up, so requests that cannot
 be repeated get a fresh connection, from the twin of their backend.
@@ -21,7 +21,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from ...programs.proxy.agreed import DOMAIN_SOURCE, GROUPS, REPLICA_HEADER, SOURCES
+from ...programs.proxy.agreed import DOMAIN_SOURCE, GROUPS, NO_REPLICA, REPLICA_HEADER, SOURCES
+from .haproxy_answers import mark_uncompressed
 
 FRESH = "-fresh"
 """The suffix of a twin backend's name."""
@@ -37,7 +38,7 @@ inherited descriptor. An abstract socket would stay closed after a failed attemp
 ports closed, too."""
 _NO_REUSE = " pool-max-conn 0"
 _TARGET = "x-raftyard-target"
-"""The header that tells the relay the backend, the address and the port."""
+"""The header that tells the relay the backend, the address, the port, and whether the route has compression."""
 _PROTOCOLS = {"http": "", "https": " ssl verify none sni var(txn.host) alpn h2,http/1.1", "grpc": " proto h2"}
 
 
@@ -46,16 +47,21 @@ class Way(NamedTuple):
 
     protocol: str = "http"
     is_sticky: bool = False
+    is_known_to_proxy: bool = False
 
     @property
     def relay_backend(self) -> str:
-        return f"relay-{self.protocol}{'-sticky' if self.is_sticky else ''}"
+        return f"relay-{'proxy' if self.is_known_to_proxy else self.protocol}{'-sticky' if self.is_sticky else ''}"
+
+
+def take_replica_name() -> Iterator[str]:
+    """Yield the rules that move the name of the replica from an answer into a variable."""
+    yield f"  http-response set-var(txn.replica) res.fhdr({REPLICA_HEADER},1)"
+    yield f"  http-response del-header {REPLICA_HEADER}"
 
 
 def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
     """Yield the last lines of a backend that forwards directly to the proxy."""
-    yield f"  http-response set-var(txn.replica) res.fhdr({REPLICA_HEADER},1)"
-    yield f"  http-response del-header {REPLICA_HEADER}"
     yield "  retries 3"
     if not is_fresh:
         # The proxy only hangs up on requests that no replica has received.
@@ -63,9 +69,9 @@ def to_proxy(way: Way, *, is_fresh: bool) -> Iterator[str]:
     yield from _servers(way, _NO_REUSE if is_fresh else "", source=f" source {DOMAIN_SOURCE}")
 
 
-def to_relay(way: Way) -> Iterator[str]:
+def to_relay(way: Way, *, compresses: bool) -> Iterator[str]:
     """Yield the last lines of a backend that forwards through the relay."""
-    yield f"  http-request set-header {_TARGET} {way.relay_backend}|%[dst]|%[dst_port]"
+    yield f"  http-request set-header {_TARGET} {way.relay_backend}|%[dst]|%[dst_port]|{int(compresses)}"
     yield "  retries 3"
     yield f"  server relay {_RELAY}{_NO_REUSE}"
 
@@ -85,17 +91,28 @@ def relay_sections(ways: Iterable[Way]) -> Iterator[str]:
     yield "  http-request set-var(txn.host) req.fhdr(host),field(1,:),lower"
     yield "  http-request set-dst var(txn.to),field(2,|)"
     yield "  http-request set-dst-port var(txn.to),field(3,|)"
+    yield from mark_uncompressed("{ var(txn.to),field(4,|) -m str 1 }")
+    unavailable = r'content-type text/plain string "The service is not available. Try again in a moment.\n"'
+    yield f"  http-error status 503 {unavailable} hdr cache-control no-store hdr {REPLICA_HEADER} {NO_REPLICA}"
     yield f"  use_backend %[var(txn.to),field(1,|)]{FRESH} unless {IS_SAFE}"
     yield "  use_backend %[var(txn.to),field(1,|)]"
-    for way in sorted({Way(), *ways}):
+    # A process that was replaced sends its last requests to this relay, even for a route that has lost its compression.
+    for way in sorted({Way(), Way(is_known_to_proxy=True), *ways}):
         yield f"backend {way.relay_backend}"
         yield from _relay_safe_requests(way)
         yield f"backend {way.relay_backend}{FRESH}"
-        yield "  retries 3"
-        yield from _servers(way, _NO_REUSE)
+        if way.is_known_to_proxy:
+            yield from to_proxy(way, is_fresh=True)
+        else:
+            yield "  retries 3"
+            yield from _servers(way, _NO_REUSE)
 
 
 def _relay_safe_requests(way: Way) -> Iterator[str]:
+    if way.is_known_to_proxy:
+        yield "  http-reuse always"  # By default, the first request of a client gets a new connection.
+        yield from to_proxy(way, is_fresh=False)
+        return
     if way.protocol == "http":  # The proxy repeats these itself.
         yield "  retries 3"
         yield from _servers(way, _NO_REUSE)

@@ -26,11 +26,15 @@ _DESCRIBED = "# route "
 
 
 def is_relayed(route: Route) -> bool:
-    """Check whether a route needs the relay, because the proxy cannot answer in place of a replica (see
-    `haproxy_forwarding.py`). The proxy only understands HTTP, only recognizes HAProxy over IPv4, and does not handle
-    ACME proofs, whose names begin with `_`."""
+    """Check whether a route needs the relay, see `haproxy_forwarding.py`."""
+    return not is_known_to_proxy(route) or (route.settings is not None and route.settings.compress)
+
+
+def is_known_to_proxy(route: Route) -> bool:
+    """Check whether the proxy can answer in place of a route's replica. It only understands HTTP, only recognizes
+    HAProxy over IPv4, and does not handle ACME proofs, whose names begin with `_`."""
     is_http = route.settings is None or route.settings.protocol == "http"
-    return not is_http or ":" in route.host or route.domain.startswith("_")
+    return is_http and ":" not in route.host and not route.domain.startswith("_")
 
 
 def may_serve_grpc(route: Route) -> bool:
@@ -89,7 +93,8 @@ def _lines(route: Route) -> Iterator[str]:
 
 def routes_in(text: str, config: str) -> tuple[Route, ...]:
     """Read the routes back from the text of `map_of`, as far as this configuration serves them."""
-    comments = [line.removeprefix(_DESCRIBED) for line in config.splitlines() if line.startswith(_DESCRIBED)]
+    # A page may contain characters that `splitlines` takes for line breaks.
+    comments = [line.removeprefix(_DESCRIBED) for line in config.split("\n") if line.startswith(_DESCRIBED)]
     described = {backend_of(route): route for route in [msgspec.json.decode(line, type=Route) for line in comments]}
     found = []
     for line in text.splitlines():

@@ -15,6 +15,8 @@ Options = Mapping[str, str]
 """The labels of a router, service or middleware. Each key is the part of the label after the name, in lower case."""
 _MOST = 50
 _HARMLESS = ("compress", "buffering", "retry", "circuitbreaker", "errors", "contenttype", "headers")
+_SETTINGS = {"compress": "compress: true", "headers": "headers", "errors": "unavailable_page"}
+"""The settings of a domain that do the job of these middlewares, though not in exactly the same way."""
 _NO_GUARDS = (*_HARMLESS, "redirectscheme", "stripprefix", "redirectregex", "ratelimit", "inflightreq")
 _REQUEST_HEADERS = "customrequestheaders."
 
@@ -109,7 +111,10 @@ def settings_of(middlewares: list[Middleware], place: Place) -> Settings:
 def ignored_in(middlewares: list[Middleware]) -> Iterator[str]:
     """Describe each part of these middlewares that is harmless and has no effect."""
     for middleware in middlewares:
-        if middleware.is_harmless:
+        if middleware.is_harmless and middleware.kind in _SETTINGS:
+            setting = _SETTINGS[middleware.kind]
+            yield f"{middleware.described} is not applied; list the domain in x-raftyard.domains, with `{setting}`"
+        elif middleware.is_harmless:
             yield f"{middleware.described} has no equivalent"
         elif middleware.kind == "basicauth" and is_true(middleware.options.get("removeheader", "")):
             yield f"removeheader of {middleware.described} has no equivalent"

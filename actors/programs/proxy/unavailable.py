@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import re
 
+from .agreed import NO_REPLICA
+from .domain_clients import header_naming
 from .tunnel import Stream
 
 _REQUEST = re.compile(rb"(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) [/*]")
 _TEXT = b"The service is not available. Try again in a moment.\n"
 _HEAD = (
     b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n"
-    b"Cache-Control: no-store\r\nConnection: close\r\n\r\n" % len(_TEXT)
+    b"Cache-Control: no-store\r\nConnection: close\r\n%s\r\n" % (len(_TEXT), header_naming(NO_REPLICA))
 )
 
 

@@ -121,6 +121,12 @@ class Domain(_Spec, frozen=True, kw_only=True):
     """What the replicas speak. `grpc` is HTTP/2 without TLS."""
     sticky: bool = False
     """A cookie keeps each visitor with one replica."""
+    compress: bool = False
+    """Answers with text are compressed, unless they are streams."""
+    headers: tuple[str, ...] = ()
+    """`Name: value` for each header that all answers get. Requests can contain a mapping instead."""
+    unavailable_page: str = ""
+    """The HTML that visitors get with status 503 while no replica serves them."""
 
     @property
     def is_guarded(self) -> bool:
@@ -468,6 +474,7 @@ NEWER_IN_SPECS = {
     **needing(
         Rules.DOMAINS_HAVE_SETTINGS, "Domain.temporary", "Domain.strip_prefix", "Domain.protocol", "Domain.sticky"
     ),
+    **needing(Rules.DOMAINS_CHANGE_ANSWERS, "Domain.compress", "Domain.headers", "Domain.unavailable_page"),
     "ServiceSpec.replace_after_s": Rules.RESTARTS_ARE_ANNOUNCED,
     **needing(Rules.SWARM_NOTATION, "ServiceSpec.restarts_with", "EngineOptions.endpoint_mode"),
     "ServiceSpec.standbys": Rules.DATABASES_HAVE_STANDBYS,

@@ -30,6 +30,36 @@ def test_settings_have_short_forms() -> None:
     assert domain == Domain(name="a.test", path="/api", target=3000, allow=allow, password=password)
 
 
+def test_headers_can_be_a_mapping_and_survive_an_export() -> None:
+    stored = spec(headers={"X-Xss-Protection": 0, "X-Beta": True, "X-Price": "$5\n"}, unavailable_page="<p>$5\n</p>")
+    assert stored.domains[0].headers == ("X-Xss-Protection: 0", "X-Beta: true", "X-Price: $5")
+    assert read_spec(spec_view(stored)) == stored
+    assert read_stack("shop", compose_file("shop", {"shop_web": stored})).services[0][1].domains == stored.domains
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"),
+    [
+        ({"headers": {"Content-Length": 5}}, "how an answer is transferred"),
+        ({"headers": {"transfer-encoding": "chunked"}}, "how an answer is transferred"),
+        ({"headers": {"X-Raftyard-Replica": "web.1"}}, "sets X-Raftyard-Replica itself"),
+        ({"headers": {"Set-Cookie": "a=b"}}, "sets Set-Cookie itself"),
+        ({"headers": {"X-A": "b\r\nX-B: c"}}, "no valid value"),
+        ({"headers": {"X-A": ""}}, "no valid value"),
+        ({"headers": {"X-A": None}}, "expected a string"),
+        ({"headers": {"X A": "b"}}, "not a header name"),
+        ({"headers": {"X-A": "b", "x-a": "c"}}, "listed twice"),
+        ({"headers": {"X-A": "b" * 9_000}}, "too long"),
+        ({"unavailable_page": "ü" * 17_000}, "34,000 bytes"),
+        ({"unavailable_page": "a\0"}, "not valid text"),
+        ({"unavailable_page": "./down.html"}, "name of a file"),
+    ],
+)
+def test_headers_and_pages_that_would_not_work_are_refused(settings: dict[str, Any], message: str) -> None:
+    with pytest.raises(InvalidCall, match=message):
+        spec(**settings)
+
+
 def test_a_password_is_stored_as_the_same_hash_every_time() -> None:
     """As `openssl passwd -6 -salt SALT 'open sesame'` computes it."""
     digest = "Yp.W/UyFeLS8d2F0.5dagtjZ6L5hSgGVrBnoLmJ91e14yaNJ66YEas8a9qDpjEGljNEcN6Oqz2p3L3EEuBEoP1"

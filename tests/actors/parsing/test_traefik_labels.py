@@ -106,7 +106,10 @@ def test_harmless_middlewares_of_any_service_are_named_as_ignored() -> None:
         routers.web.middlewares=gzip@docker"""
     read = stack(text, other="middlewares.gzip.compress=true")
     assert sites(read) == ["a.test"]
-    assert [why for _, why in read.ignored] == ["ignored: the middleware gzip (compress) has no equivalent"]
+    assert [why for _, why in read.ignored] == [
+        "ignored: the middleware gzip (compress) is not applied; list the domain in x-raftyard.domains, "
+        "with `compress: true`"
+    ]
     assert not problems(dict(stack(f"{text}\nmiddlewares.gzip.compress=true").services)["shop_web"])
 
 

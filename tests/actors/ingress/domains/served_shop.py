@@ -101,6 +101,7 @@ class Shop:
         self.routes = (
             self._route("plain.test", self.port),
             self._route("sticky.test", self.port, sticky=True),
+            self._route("compressed.test", self.port, compress=True),
             self._route("office.test", self.port, allow=("192.0.2.7",)),
             self._route("https.test", tls_port, protocol="https"),
             self._route("sticky-https.test", tls_port, protocol="https", sticky=True),

@@ -16,7 +16,7 @@ from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.web_server import WebServerAway
 
 pytestmark = [pytest.mark.slow, needs_haproxy]
-DOMAINS = ("plain.test", "sticky.test", "https.test", "sticky-https.test")
+DOMAINS = ("plain.test", "sticky.test", "compressed.test", "https.test", "sticky-https.test")
 
 
 @pytest.fixture(scope="module")
@@ -71,7 +71,7 @@ def test_unsafe_methods_get_fresh_connections(shop: Shop, domain: str) -> None:
     assert all(ports.count(port) == 1 for port in ports[2:])
 
 
-@pytest.mark.parametrize("domain", ["plain.test", "https.test"])
+@pytest.mark.parametrize("domain", ["plain.test", "compressed.test", "https.test"])
 def test_gets_share_their_connections(shop: Shop, domain: str) -> None:
     assert shop.curl(domain, *["/"] * 40) == [200] * 40
     assert len({one.client_port for one in shop.received}) < 20

@@ -1,0 +1,69 @@
+"""The rules with which a route changes its answers: compression, headers, and its page for status 503.
+
+Users' text is written in hex, so HAProxy sees no quotes, variables or format codes in it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from ...programs.proxy.agreed import NO_REPLICA
+from ...state.specs.service import Domain
+from .web_server import Route
+
+TO_HTTPS = "txn.to_https"
+"""The variable with the target of a redirect to HTTPS, which the frontend leaves to a backend with headers."""
+MIN_COMPRESSED_BYTES = 500
+_FILE_TYPES = "text/css text/javascript application/javascript application/x-javascript application/wasm image/svg+xml"
+"""The types of answers that are never streams."""
+_OTHER_TYPES = (
+    "text/html text/plain text/csv text/markdown text/xml application/json application/ld+json "
+    "application/manifest+json application/xml application/xhtml+xml application/rss+xml application/atom+xml"
+)
+_AS_IT_IS = "x-raftyard-uncompressed"
+_BYTES_PER_HEADER = 16
+"""What HAProxy needs to store a header, in addition to its text."""
+
+
+def header_rules(settings: Domain) -> Iterator[str]:
+    """Yield the first lines of a backend, which add the route's headers to all of its answers."""
+    if settings.headers:
+        yield f"  http-request redirect location %[var({TO_HTTPS})] code 308 if {{ var({TO_HTTPS}) -m found }}"
+    for header in settings.headers:
+        name, _, value = header.partition(": ")
+        # Browsers would otherwise keep an error, such as the page for maintenance, for as long as a good answer.
+        condition = " if { status lt 500 }" if name.lower() in ("cache-control", "expires") else ""
+        yield f"  http-after-response set-header {name} %[bin({value.encode().hex()})]{condition}"
+
+
+def count_header_bytes(routes: Sequence[Route]) -> int:
+    """Return how much room a buffer has to keep free for the headers of any of these routes. Without it, large answers
+    would get status 500."""
+    lists = [route.settings.headers for route in routes if route.settings is not None]
+    most = max([sum(len(header) + _BYTES_PER_HEADER for header in headers) for headers in lists], default=0)
+    return math.ceil(most / 1_024) * 1_024
+
+
+def page_rules(settings: Domain) -> Iterator[str]:
+    """Yield the lines that make the route's page its answer with status 503. A replica's own 503 stays as it is."""
+    page = r"\x" + settings.unavailable_page.encode().hex(" ").replace(" ", r"\x")
+    yield f'  http-error status 503 content-type "text/html; charset=utf-8" string {page} hdr cache-control no-store'
+    yield f"  http-response deny deny_status 503 if {{ status 503 }} {{ var(txn.replica) -m str -- {NO_REPLICA} }}"
+
+
+def compression_rules() -> Iterator[str]:
+    """Yield the lines of a backend that compresses the answers which `mark_uncompressed` has not marked."""
+    yield "  compression algo gzip"
+    yield f"  compression type {_FILE_TYPES} {_OTHER_TYPES}"
+    yield f"  http-response del-header content-encoding if {{ res.hdr(content-encoding) -m str {_AS_IT_IS} }}"
+
+
+def mark_uncompressed(condition: str) -> Iterator[str]:
+    """Yield the lines with which the relay keeps short answers and streams from being compressed. HAProxy would hold
+    the end of each piece back until the next one arrives. It decides before any rule of its backend has seen the
+    answer, so an earlier hop has to pretend that the answer is already encoded."""
+    yield "  acl needs_no_mark res.hdr(content-encoding) -m found"
+    yield f"  acl needs_no_mark res.hdr_val(content-length) ge {MIN_COMPRESSED_BYTES}"
+    yield f"  acl needs_no_mark res.hdr(content-type) -m beg -i {_FILE_TYPES}"
+    yield f"  http-response set-header content-encoding {_AS_IT_IS} if {condition} !needs_no_mark"
