@@ -150,7 +150,7 @@ class Side:
         """For a client: the beginning of its last HTTP request."""
         self.may_move = False
         """For a client: its replica will be stopped, so its next request should go to another one."""
-        self.versions: VersionChoice | None = None
+        self.versions: VersionChoice[Replica] | None = None
         """For the client of a domain without a sticky session: the versions that may answer its requests."""
 
     def ready(self, events: int) -> None:

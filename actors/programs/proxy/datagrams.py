@@ -93,7 +93,7 @@ class DatagramPort:
             self.shared.loop.close(listener)
 
 
-def _never(client: Stream, question: bytes) -> None:
+def _never(client: Stream, question: bytes, **_: object) -> None:
     """Do nothing: UDP does not tell a client that its replica has ended. Its next datagram goes to another replica."""
 
 

@@ -90,7 +90,7 @@ class PortReplicas:
         self.is_served_elsewhere = False
         """Whether other hosts have replicas, which are not `current` in a port for their own forwarded clients."""
         self.traffic = Traffic()
-        self.versions = VersionChoice(loop)
+        self.versions: VersionChoice[Replica] = VersionChoice(loop)
         self._loop = loop
         self._connect = connect
         self._silent = silent

@@ -9,13 +9,10 @@ from __future__ import annotations
 
 import os
 import re
-from typing import TYPE_CHECKING
+from typing import Generic, Protocol, TypeVar
 
 from .http_answers import END_OF_HEADERS
 from .loop import Loop
-
-if TYPE_CHECKING:
-    from .next_replica import Replica
 
 Versions = frozenset[tuple[int, int]]
 """The version of a replica, or all versions on another host, each as the number of the service and its template."""
@@ -34,7 +31,20 @@ def is_missing_asset(question: bytes, answer: bytearray, size: int) -> bool:
     return bool(_NOT_FOUND.match(answer, 0, size) or _PAGE.match(answer, 0, size))
 
 
-class VersionChoice:
+class _Candidate(Protocol):
+    """The part of a replica (`next_replica.py`) that matters here."""
+
+    versions: Versions
+    avoid_until: float
+
+    @property
+    def pass_(self) -> object: ...
+
+
+Replica = TypeVar("Replica", bound=_Candidate)
+
+
+class VersionChoice(Generic[Replica]):
     """Chooses among the replicas of one port by their versions."""
 
     def __init__(self, loop: Loop) -> None:
