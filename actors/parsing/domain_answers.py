@@ -54,11 +54,11 @@ def answer_faults(domain: Domain, path: str) -> Iterator[InvalidCall]:
 def _header_faults(headers: tuple[str, ...], path: str) -> Iterator[InvalidCall]:
     seen: set[str] = set()
     for header in headers:
-        name, _, value = header.partition(": ")
+        name, _, value = header.partition(":")
         key = name.lower()
         if not _NAME.fullmatch(name):
             yield InvalidCall(path, f"{name[:100]!r} is not a header name", "write for example {X-Frame-Options: DENY}")
-        elif not _VALUE.fullmatch(value):
+        elif not _VALUE.fullmatch(value.lstrip(" ")):
             yield InvalidCall(path, f"{name} has no valid value", "write one line of printable ASCII characters")
         elif key in _FRAMING:
             yield InvalidCall(path, f"{name} says how an answer is transferred", "omit it")

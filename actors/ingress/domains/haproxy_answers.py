@@ -31,10 +31,10 @@ def header_rules(settings: Domain) -> Iterator[str]:
     if settings.headers:
         yield f"  http-request redirect location %[var({TO_HTTPS})] code 308 if {{ var({TO_HTTPS}) -m found }}"
     for header in settings.headers:
-        name, _, value = header.partition(": ")
+        name, _, value = header.partition(":")
         # Browsers would otherwise keep an error, such as the page for maintenance, for as long as a good answer.
         condition = " if { status lt 500 }" if name.lower() in ("cache-control", "expires") else ""
-        yield f"  http-after-response set-header {name} %[bin({value.encode().hex()})]{condition}"
+        yield f"  http-after-response set-header {name} %[bin({value.strip().encode().hex()})]{condition}"
 
 
 def count_header_bytes(routes: Sequence[Route]) -> int:
