@@ -26,7 +26,7 @@ MAX_QUICK_ANSWERS = 5
 """Paths are only recorded for this many of a replica's quick answers, so that counting the remaining answers stays
 cheap."""
 _METHOD_AND_PATH = re.compile(rb"[A-Z]* ?[^ ?\r]*")
-_DIGIT = re.compile(rb"\d")
+_ID = re.compile(rb"/[^/\d]*\d[^/]*")
 
 
 class PathCounts:
@@ -43,9 +43,7 @@ def hash_path(request: bytes | bytearray) -> int:
     """Identify the method and path of a request, without its query and the parts that look like IDs."""
     match = _METHOD_AND_PATH.match(request)
     assert match is not None, "it can be empty"
-    if not _DIGIT.search(match[0]):
-        return crc32(match[0])  # The same result, in half the time.
-    return crc32(b"/".join([b"" if _DIGIT.search(part) else part for part in match[0].split(b"/")]))
+    return crc32(_ID.sub(b"/", match[0]))
 
 
 class Traffic:
