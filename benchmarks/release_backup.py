@@ -1,6 +1,6 @@
-"""Measures what the backup before a release costs, beside `raftyard volume backup`, with PostgreSQL and visitors.
+"""Measures what a backup of PostgreSQL costs its visitors, on request and before a release.
 
-Before each step, 1 % of the rows change. Every request writes to the database. Requires `.ci/engines run`.
+Every request writes to the database, and the workload says where. Requires `.ci/engines run`.
 """
 
 from __future__ import annotations
@@ -11,13 +11,13 @@ import subprocess
 import sys
 import time
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from http.client import HTTPException
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Event, Thread
-from typing import Any
+from typing import Any, NamedTuple, TypeVar
 
 from . import Options, UsageError, number, sample, talk
 from ._server import ROOT, Server
@@ -29,26 +29,51 @@ _SERVE = """mkdir -p /tmp/www/cgi-bin
 cat >/tmp/www/cgi-bin/index.cgi <<'END'
 #!/bin/sh
 printf 'Content-Type: text/plain\\n\\n'
-psql -h db -U postgres -Atc 'insert into visits values (now())'
+psql -h db -U postgres -Atc 'call visit()'
 END
 chmod +x /tmp/www/cgi-bin/index.cgi
 exec httpd -f -p 80 -h /tmp/www"""
-_TEXT = "(select string_agg(md5(random()::text || n || part), '') from generate_series(1, 32) part)"
+_TEXT = "repeat(md5(random()::text) || md5(random()::text), 16)"
+_SOME_ROWS = "array(select (random() * (select max(n) from orders))::int from generate_series(1, 10))"
+T = TypeVar("T")
+
+
+class Workload(NamedTuple):
+    """The size of the table `orders`, and what each request does."""
+
+    mib: int
+    statement: str
+
+
+WORKLOADS = {
+    # Beyond 1 GiB, PostgreSQL would append to a new, small file.
+    "growing": Workload(950, f"insert into orders values (0, {_TEXT})"),
+    "random": Workload(3072, f"update orders set text = {_TEXT} where n = any({_SOME_ROWS})"),
+    "resting": Workload(3072, "insert into visits values (now())"),
+}
+
+
+class Visit(NamedTuple):
+    wait_s: float
+    has_succeeded: bool
 
 
 class Shop:
     """A project with a database, a migration and a site."""
 
-    def __init__(self, server: Server, folder: Path, mib: int) -> None:
+    def __init__(self, server: Server, folder: Path, workload: Workload) -> None:
         self._environment, self._folder = server.client_environment(), folder
-        self._rows, self._changes, self._releases = mib * ROWS_PER_MIB, 0, 0
+        self._releases = 0
         self.port = free_ports(1)
         self.release()
         self._sql("create table visits (at timestamp)")
-        self._sql(f"create table orders as select n, {_TEXT} as text from generate_series(1, {self._rows}) n")
-        self._sql("vacuum freeze")
+        rows = f"select n, {_TEXT} as text from generate_series(1, {workload.mib * ROWS_PER_MIB}) n"
+        self._sql(f"create table orders as {rows}")
+        self._sql("create index on orders (n)")
+        self._sql("vacuum freeze analyze")
         self._sql("checkpoint")
-        self.run("volume", "backup", "shop_data")
+        self.set_statement(workload.statement)
+        self.back_up()
 
     def run(self, *words: str) -> str:
         command = [str(Path(sys.executable).with_name("raftyard")), *words]
@@ -57,12 +82,11 @@ class Shop:
     def _sql(self, statement: str) -> None:
         self.run("exec", "-n", "shop_db", "psql", "-U", "postgres", "-c", statement)
 
-    def change_rows(self) -> None:
-        """Rewrite the next hundredth of the table."""
-        count = self._rows // 100
-        first, self._changes = self._changes * count, (self._changes + 1) % 100
-        self._sql(f"update orders set text = {_TEXT} where n > {first} and n <= {first + count}")
-        self._sql("checkpoint")
+    def set_statement(self, statement: str) -> None:
+        self._sql(f"create or replace procedure visit() language sql as $${statement}$$")
+
+    def back_up(self) -> None:
+        self.run("volume", "backup", "shop_data")
 
     def release(self, *options: str) -> None:
         """Deploy another migration and another version of the site."""
@@ -71,6 +95,8 @@ class Shop:
         client |= {"environment": {"PGPASSWORD": "secret", "RELEASE": str(self._releases)}}
         db = {
             "image": "postgres:15",
+            # With few buffers, changes reach the files from the start, as in a server that has run for a while.
+            "command": "postgres -c shared_buffers=4MB -c max_wal_size=128MB",
             "environment": {"POSTGRES_PASSWORD": "secret"},
             "healthcheck": {"test": "pg_isready -U postgres -h localhost", "interval": "3s", "start_period": "2m"},
             "volumes": ["data:/var/lib/postgresql/data"],
@@ -92,20 +118,16 @@ class Shop:
 
 
 @contextmanager
-def visitors(port: int) -> Iterator[list[bool]]:
-    """Send one request after the other, and record which of them succeed."""
-    results: list[bool] = []
+def repeating(measure: Callable[[], T], every_s: float) -> Iterator[list[T]]:
+    """Call a function again and again in the background, and collect its results."""
+    results: list[T] = []
     is_over = Event()
 
-    def visit() -> None:
-        while not is_over.wait(0.1):
-            try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=30) as answer:
-                    results.append(b"INSERT 0 1" in answer.read())
-            except (OSError, HTTPException):
-                results.append(False)
+    def repeat() -> None:
+        while not is_over.wait(every_s):
+            results.append(measure())
 
-    thread = Thread(target=visit)
+    thread = Thread(target=repeat)
     thread.start()
     try:
         yield results
@@ -114,54 +136,72 @@ def visitors(port: int) -> Iterator[list[bool]]:
         thread.join()
 
 
-def read_pause_s(since_s: float) -> float:
-    """Ask Docker for how long a container has been paused since then."""
-    period = "--since", f"{since_s:.3f}", "--until", f"{time.time():.3f}"
-    kinds = "--filter", "event=pause", "--filter", "event=unpause"
-    output = subprocess.check_output(["docker", "events", *period, *kinds, "--format", "{{.TimeNano}}"], text=True)
-    times_ns = [int(line) for line in output.split()]
-    return (sum(times_ns[1::2]) - sum(times_ns[::2])) / 1e9
+def visit_site(port: int) -> Visit:
+    began_s = time.monotonic()
+    try:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=600) as answer:
+            has_succeeded = b"CALL" in answer.read()
+    except (OSError, HTTPException):
+        has_succeeded = False
+    return Visit(time.monotonic() - began_s, has_succeeded)
+
+
+def measure_extra_mib(volumes: Path) -> int:
+    """Measure all of Docker's volumes but the database's. They contain the local copy, and restic's cache."""
+    found = subprocess.run(["du", "-sm", "--exclude=shop_data", volumes], capture_output=True, check=False)
+    return int(found.stdout.split()[0])
+
+
+def measure_step(shop: Shop, name: str, step: Callable[[], None]) -> dict[str, float]:
+    """Run a command while visitors send one request after the other."""
+    root = subprocess.check_output(["docker", "info", "--format", "{{.DockerRootDir}}"], text=True).strip()
+    with (
+        repeating(lambda: visit_site(shop.port), 0.1) as visits,
+        repeating(lambda: measure_extra_mib(Path(root, "volumes")), 1.0) as sizes_mib,
+    ):
+        time.sleep(10)  # The data changes before the backup, too.
+        began_s = time.monotonic()
+        step()
+        took_s = time.monotonic() - began_s
+    return {
+        f"{name}_s": took_s,
+        f"{name}_longest_wait_s": max(visit.wait_s for visit in visits),
+        f"{name}_extra_mib": max(sizes_mib),
+        f"{name}_failed_requests": sum(not visit.has_succeeded for visit in visits),
+    }
 
 
 def measure_turn(shop: Shop) -> dict[str, float]:
-    """Time a backup, a release with one, and a release without."""
-    figures: dict[str, float] = {}
-    with visitors(shop.port) as results:
-        shop.change_rows()
-        began_s = time.monotonic()
-        shop.run("volume", "backup", "shop_data")
-        figures["volume_backup_s"] = time.monotonic() - began_s
+    """Measure a backup, a release with one, and a release without."""
+    figures = measure_step(shop, "backup", shop.back_up)
+    figures |= measure_step(shop, "release", shop.release)
+    figures["release_has_backup"] = shop.has_backup()
+    figures |= measure_step(shop, "release_without", lambda: shop.release("--no-backup"))
+    return figures | {"load": os.getloadavg()[0]}
 
-        shop.change_rows()
-        began_s, since_s = time.monotonic(), time.time()
-        shop.release()
-        figures["release_s"] = time.monotonic() - began_s
-        figures["pause_s"] = read_pause_s(since_s)
-        figures["backups_made"] = shop.has_backup()
 
-        began_s = time.monotonic()
-        shop.release("--no-backup")
-        figures["release_without_s"] = time.monotonic() - began_s
-    added_s = figures["release_s"] - figures["release_without_s"]
-    figures["added_of_volume_backup"] = added_s / figures["volume_backup_s"]
-    return figures | {"requests": len(results), "failed_requests": results.count(False)}
+def measure_workload(name: str, workload: Workload, runs: int) -> dict[str, Any]:
+    with TemporaryDirectory() as folder:
+        os.environ["ALLOW_MOUNTS"] = folder
+        Path(folder, "backups").mkdir()
+        with Server("container") as server:
+            shop, turns = Shop(server, Path(folder), workload), []
+            for turn in range(runs):
+                turns.append(measure_turn(shop))
+                talk(f"release_backup: {name}, run {turn + 1} of {runs}: {turns[-1]}")
+        subprocess.run(["docker", "volume", "rm", "shop_data"], stdout=subprocess.DEVNULL, check=True)
+    return {"mib": workload.mib} | {key: sample(turn[key] for turn in turns) for key in turns[0]}
 
 
 def run(options: Options) -> dict[str, Any]:
-    """`--mib 1024 --runs 3`: the size of the table, and the number of turns."""
-    mib, runs = number(options, "mib", 1024), number(options, "runs", 3)
+    """`--percent 100 --runs 3`: the size of the tables, and the number of turns with each workload."""
+    percent, runs = number(options, "percent", 100), number(options, "runs", 3)
     if "RAFTYARD_ENGINES" not in os.environ:
         raise UsageError("this needs an engine: .ci/engines run .venv/bin/python -m benchmarks release_backup")
-    engine = os.environ["RAFTYARD_TEST_DOCKER"]
-    subprocess.run([ROOT / ".ci/engines", "import", engine, "postgres"], check=True)
-    with TemporaryDirectory() as folder:
-        os.environ.update(DOCKER_HOST=engine, ALLOW_MOUNTS=folder)
-        Path(folder, "backups").mkdir()
-        with Server("container") as server:
-            shop, turns = Shop(server, Path(folder), mib), []
-            for turn in range(runs):
-                turns.append(measure_turn(shop))
-                talk(f"release_backup: run {turn + 1} of {runs}: {turns[-1]}")
-    counts = {key: sum(turn[key] for turn in turns) for key in ("backups_made", "requests", "failed_requests")}
-    times = {key: sample(turn[key] for turn in turns) for key in turns[0] if key not in counts}
-    return {"mib": mib, "runs": runs} | times | counts
+    os.environ["DOCKER_HOST"] = os.environ["RAFTYARD_TEST_DOCKER"]
+    subprocess.run([ROOT / ".ci/engines", "import", os.environ["DOCKER_HOST"], "postgres"], check=True)
+    figures: dict[str, Any] = {"runs": runs}
+    for name, workload in WORKLOADS.items():
+        scaled = workload._replace(mib=workload.mib * percent // 100)
+        figures[name] = measure_workload(name, scaled, runs)
+    return figures
