@@ -624,6 +624,8 @@ class TaskView(TypedDict):
     """Only if the service has a health check."""
     health_problem: NotRequired[str | None]
     """The message of the last failed check."""
+    paused_for: NotRequired[str]
+    """The volume for whose backup it is paused."""
     engine_problem: NotRequired[str]
     """Present if its engine does not answer, so that these fields are only the last known ones."""
     start_s: NotRequired[float | None]
@@ -1226,6 +1228,10 @@ class VolumeSnapshot(TypedDict):
     """It was made before this release, and stays as long as that is listed."""
     is_unsaved: NotRequired[bool]
     """Redis could not be made to save first, so its latest keys may be missing."""
+    no_copy_reason: NotRequired[str]
+    """Why no local copy could be made, so that the services were paused during the upload."""
+    follows_repair: NotRequired[bool]
+    """The repository had lost data. This backup is complete, but earlier ones may not be."""
 
 
 class VolumeBackups(TypedDict):

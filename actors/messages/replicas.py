@@ -26,8 +26,9 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     """copy: send the data to `to_node`, whose engine replaces what it has of the volume. remove: delete the data.
     discard: delete what the `move` has written. receive: accept the copy of a directory; this has no status. examine:
     keep reporting the fingerprint of a directory.
-    backup, check, list, restore: see `state/tables/volume_backups.py`. prepare: run `backup.before`. expect: the engine
-    has had this volume, so replicas do not start while it is missing. Only a directory has a status."""
+    backup, check, list, restore: see `state/tables/volume_backups.py`. prepare: run `backup.before`. find: check that
+    the repository has `snapshot`. expect: the engine has had this volume, so replicas do not start while it is missing.
+    Only a directory has a status."""
     volume: str
     """The volume's name in the cluster."""
     round: int = 1
@@ -77,6 +78,8 @@ class VolumeJob(Message, frozen=True, kw_only=True, gc=False):
     """The Redis servers that must save their data before a backup."""
     project_name: str = ""
     """`stack/path` of a directory, by which its backups are found wherever the project is."""
+    follows_restore: bool = False
+    """The backup is only made because a restore has gone back, and deletes no others."""
 
     @property
     def is_work(self) -> bool:

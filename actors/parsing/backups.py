@@ -51,6 +51,8 @@ def backup_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
             message = f"{backup.volume[:100]} has several backups"
             yield InvalidCall(f"{path}.volume", message, "list each volume once")
         known.add(backup.volume)
+        if backup.required_for_release and not backup.before_release:
+            yield InvalidCall(f"{path}.before_release", "a backup that is required cannot be off", "remove one of them")
         yield from repository_faults(backup, path)
 
 

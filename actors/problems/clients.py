@@ -53,13 +53,14 @@ class ClientFacts(TypedDict):
     kind: str
     listeners: NotRequired[list[Listeners]]
     failing: NotRequired[list[FailingRequests]]
+    paused: NotRequired[dict[str, str]]
     paths: NotRequired[list[PathReport]]
     host: NotRequired[str]
 
 
 def client_problems(engines: Sequence[ClientFacts]) -> list[ProblemView]:
     """Find closed ports, failing requests and failing replicas. Failing requests are not reported for a service whose
-    closed port already explains them."""
+    closed port already explains them. While a backup pauses a service, it is named as their likely cause."""
     ports: dict[str, dict[int, list[tuple[str, Listeners]]]] = {}
     for engine in engines:
         for listener in engine.get("listeners", ()):
@@ -68,8 +69,21 @@ def client_problems(engines: Sequence[ClientFacts]) -> list[ProblemView]:
             )
     found = [closed for service, own in ports.items() if (closed := _closed_port(service, own)) is not None]
     explained = {view["service"] for view in found if view["severity"] == "error"}
-    found += [failure for failure in _failing(engines) if failure["service"] not in explained]
+    paused = {service: volume for engine in engines for service, volume in engine.get("paused", {}).items()}
+    pauses = [problem("paused-for-backup", service=service, volume=volume) for service, volume in paused.items()]
+    failures = [failure for failure in _failing(engines) if failure["service"] not in explained]
+    found += pauses
+    found += [_blame_pause(failure, pauses[0]) for failure in failures] if pauses else failures
     return [*found, *find_failing_replicas([report for engine in engines for report in engine.get("paths", ())])]
+
+
+def _blame_pause(failure: ProblemView, pause: ProblemView) -> ProblemView:
+    """Point to a backup instead of the service's logs. The failure then fails no release."""
+    blamed = failure.copy()
+    blamed["reason"] = f"{pause['sentence']} {failure['reason']}"
+    blamed["command"] = pause["command"]
+    blamed.pop("fails_after_s", None)
+    return blamed
 
 
 def _closed_port(service: str, ports: dict[int, list[tuple[str, Listeners]]]) -> ProblemView | None:

@@ -10,7 +10,6 @@ from collections.abc import Container, Iterable, Sequence
 from ..causes.kinds import NotAllowed
 from ..causes.stored import decode
 from ..responses import ProblemView
-from ..state.specs.databases.backups import holds_database
 from ..state.specs.domains import url_of
 from ..state.specs.service import ServiceSpec, wanted_runtime
 from ..state.specs.volumes import staying_mounts
@@ -19,6 +18,7 @@ from .kinds import problem
 from .loopback import is_loopback
 from .networking.published_ports import list_published_ports
 from .networking.visitors import checks_client_addresses
+from .volumes import unpaused_problems
 from .words import describe_addresses, some
 
 Service = tuple[str, ServiceSpec]
@@ -50,7 +50,7 @@ def notes_on(
         found.append(problem("stops-first", services=subject))
     if any(spec.copies > 1 and staying_mounts(spec.volumes) for _, spec in real):
         found += [problem("standbys-not-copied", service=name) for name, spec in real if spec.standbys]
-    found += _find_unpaused_databases(real)
+    found += unpaused_problems([spec for _, spec in real])
     for is_local in (True, False):
         addresses = {
             name: places
@@ -62,12 +62,6 @@ def notes_on(
             reason = _advise_on_opening(real, published_at, domains_at[0]) if is_local else ""
             found.append(problem(kind, ports=describe_addresses(addresses), reason=reason) | {"addresses": addresses})
     return found + [note for name, spec in real if (note := _hidden_clients_note(name, spec, published_at))]
-
-
-def _find_unpaused_databases(services: Sequence[Service]) -> list[ProblemView]:
-    specs = [spec for _, spec in services]
-    unpaused = [backup.volume for spec in specs for backup in spec.backups if backup.never_pause]
-    return [problem("backup-not-paused", volume=volume) for volume in unpaused if holds_database(volume, specs)]
 
 
 def untrusted_notes(domains: Sequence[str]) -> list[ProblemView]:

@@ -88,6 +88,8 @@ class EngineHealth(TypedDict):
     listeners: NotRequired[list[Listeners]]
     failing: NotRequired[list[FailingRequests]]
     """The published ports of its host whose requests mostly fail."""
+    paused: NotRequired[dict[str, str]]
+    """The services that are paused, each with the volume that is being backed up."""
     paths: NotRequired[list[PathReport]]
     broken_paths: NotRequired[list[BrokenPathReport]]
     host: NotRequired[str]

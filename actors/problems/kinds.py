@@ -580,6 +580,12 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard volume list",
         about="{node}",
     ),
+    "volume-dropped": Kind(
+        severity="warning",
+        sentence="The data of {service} in {path} is left behind: its new image no longer declares a volume there.",
+        reason="To use that data again, add `- {path}` to the service's `volumes`, and deploy it.",
+        about="{service} {path}",
+    ),
     "backup-failed": Kind(
         severity="warning",
         sentence="The last backup of {volume} failed.",
@@ -635,6 +641,24 @@ KINDS: Mapping[str, Kind] = {
         reason="Add `--appendonly yes` to its command. Redis then ignores its last snapshot, so first run `CONFIG SET "
         "appendonly yes` in the running server.",
         command="raftyard volume backup {volume}",
+    ),
+    "repository-lost-data": Kind(
+        severity="warning",
+        sentence="The repository of {volume} has lost data, so earlier backups may be damaged.",
+        reason="The last backup is complete. Remove any rule that lets the bucket's files expire, and use `keep`.",
+        command="raftyard volume backups {volume}",
+    ),
+    "backup-without-copy": Kind(
+        severity="notice",
+        sentence="The last backup of {volume} paused its services during the upload.",
+        reason="It could not make a local copy: {why}.",
+        command="raftyard volume backups {volume}",
+    ),
+    "paused-for-backup": Kind(
+        severity="notice",
+        sentence="{service} is paused for a backup of {volume}.",
+        reason="Its clients wait meanwhile.",
+        command="raftyard volume backups {volume}",
     ),
     "backup-cleanup-failed": Kind(
         severity="warning",
@@ -1039,8 +1063,8 @@ KINDS: Mapping[str, Kind] = {
     ),
     "backup-not-paused": Kind(
         severity="warning",
-        sentence="Backups of {volume} may be damaged, because it holds a database and has `pause: false`.",
-        reason="A database that writes during the copy can lose rows in it. Remove that setting.",
+        sentence="Backups of {volume} may be damaged, because it holds a database that is not paused for them.",
+        reason="A database that writes during the copy can lose rows in it. {advice}",
         about="{volume}",
     ),
     "standbys-not-copied": Kind(

@@ -48,7 +48,9 @@ def with_status(replica: ReplicaView, seen: Mapping[str, Any]) -> ReplicaView:
 
 def _describe_live(row: ReplicaView, seen: Mapping[str, Any]) -> None:
     age, health, end = short_span(row["age_s"] or 0), seen.get("health"), row.get("last_end")
-    if health == "unhealthy":
+    if "paused_for" in seen:
+        row |= {"status": f"up {age} (paused)", "reason": f"paused for a backup of {seen['paused_for']}"}
+    elif health == "unhealthy":
         row |= {"state": "unhealthy", "status": f"up {age} (unhealthy)"}
     elif row["state"] == "starting":
         row["status"] = f"starting for {age}"

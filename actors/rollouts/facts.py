@@ -63,6 +63,8 @@ class BackupFacts(TypedDict):
 
     own: list[ReleaseBackupView]
     undoing: list[ReleaseBackupView]
+    has_failed_release: NotRequired[bool]
+    """Whether a required backup is missing, so that the release has not begun."""
 
 
 class HaltFacts(TypedDict):

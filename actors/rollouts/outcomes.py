@@ -6,7 +6,7 @@ from ..responses import ServiceRollout
 from .facts import RolloutFacts, Versions
 from .progress import JOBS
 
-_NOT_BROKEN = ("paused", "overtaken", "unreachable", "image-unknown")
+_NOT_BROKEN = ("paused", "overtaken", "unreachable", "image-unknown", "version-held")
 """The causes and kinds of problems that do not mean that the replicas are broken."""
 
 

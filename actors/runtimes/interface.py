@@ -501,13 +501,18 @@ class BackupControl(msgspec.Struct, kw_only=True, eq=False):
     """Why `keep` could not be applied."""
     is_unsaved: bool = False
     """One of the task's `redis` servers has not saved."""
+    no_copy_reason: str = ""
+    """Why the backup has to be uploaded during its pause."""
+    has_repaired: bool = False
+    """Whether the repository had lost data, so that its index was rebuilt."""
 
 
 class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
     """What to do with the backups of a volume (`state/tables/volume_backups.py`)."""
 
-    kind: BackupJobKind | Literal["prepare", "store"]
-    """`prepare` only runs `settings.before`, and `store` backs up `text` instead of a volume."""
+    kind: BackupJobKind | Literal["prepare", "find", "store"]
+    """`prepare` only runs `settings.before`, `find` only looks for `snapshot`, and `store` backs up `text` instead of a
+    volume."""
     volume: str
     """The volume's name on the engine."""
     name: str
@@ -539,7 +544,8 @@ class BackupTask(msgspec.Struct, frozen=True, kw_only=True):
     kept_snapshots: tuple[str, ...] = ()
     redis: tuple[RedisServer, ...] = ()
     project_name: str = ""
-    """For these four, see `VolumeJob`."""
+    follows_restore: bool = False
+    """For these five, see `VolumeJob`."""
     control: BackupControl = msgspec.field(default_factory=BackupControl)
 
     @property

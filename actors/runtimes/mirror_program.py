@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import base64
+import io
 import socket
 import subprocess
 import sys
+import zipfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import Literal, Protocol
@@ -37,6 +40,16 @@ def command(python: str, role: Role, folder: str, address: str, options: Receive
 def directory_command(python: str, *arguments: str) -> list[str]:
     """Return the command that starts `programs/mirror/directories.py`, to be run in the directory SOURCE."""
     return [python, "-S", "-X", "utf8", "-m", "mirror.directories", *arguments]
+
+
+def pack_sources(folder: Path, patterns: list[str]) -> str:
+    """Pack files as a ZIP archive in Base64, which only depends on their names and contents."""
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w") as archive:
+        for file in sorted(file for pattern in patterns for file in folder.glob(pattern)):
+            entry = zipfile.ZipInfo(file.relative_to(folder).as_posix())
+            archive.writestr(entry, file.read_bytes(), zipfile.ZIP_DEFLATED)
+    return base64.b64encode(packed.getvalue()).decode()
 
 
 def started(role: Role, folder: Path, options: ReceiverOptions | None = None) -> MirrorProgram:

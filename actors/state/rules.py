@@ -290,6 +290,13 @@ class Rules(IntEnum):
     """A release records which services it retries, and which had failed before the next (`releases/failures.py`)."""
     COMMANDS_CAN_USE_NEW_IMAGES = 20
     """A one-off command can have an image and variables that are not deployed (`services/temporary.py`)."""
+    RESTORES_HAVE_STEPS = 20
+    """A restore finds its backup before replicas stop, and is followed by a backup if it has gone back
+    (`volumes/restores.py`). Backups record how they were made, and whether a failure was a release's."""
+    DROPPED_VOLUMES_ARE_RECORDED = 20
+    """Services record the volumes that their new image no longer declares (`tasks/agent_reports.py`)."""
+    BACKUPS_CAN_BE_REQUIRED = 20
+    """New versions can keep waiting after the backup before their release has failed (`releases/backups.py`)."""
 
 
 def needing(rules: Rules, *names: str) -> dict[str, Rules]:

@@ -321,6 +321,7 @@ class VolumeBackup(TypedDict, total=False):
     before_release: bool
     project_path: str
     never_pause: bool
+    required_for_release: bool
 
 
 class Keep(TypedDict, total=False):

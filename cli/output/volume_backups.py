@@ -65,6 +65,10 @@ def _list_warnings(shown: Answer) -> Iterator[str]:
         yield "Redis could not be made to save before the last backup. `raftyard status` says what to set."
     elif last.get("is_empty") and not last["is_replaced"]:
         yield "The last backup is empty. `raftyard status` says what to check."
+    if reason := last.get("no_copy_reason"):
+        yield f"The last backup paused its services during the upload, because it could not make a local copy: {reason}"
+    if last.get("follows_repair"):
+        yield "The repository had lost data. The last backup is complete, but earlier ones may not be."
     if shown.get("cleanup_problem"):
         yield f"Old backups could not be deleted: {shown['cleanup_problem']}"
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from engine_case import ENGINES, HOME, Raftyard, clear, engine_socket, list_volumes, remove_volumes
 from network_hosts import skip_without_namespaces
+from restic_volume import sleeper, volume  # noqa: F401 These are fixtures.
 from shared_cluster import Lab, SharedCluster, print_logs
 from waiting import until
 from yard_process import ROOT, free_base

@@ -28,6 +28,7 @@ from raftyard.actors.runtimes.interface import (
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.runtimes.restic import commands, repository
 from raftyard.actors.runtimes.restic.commands import Limit
+from raftyard.actors.runtimes.restic.local_copy import LocalCopy
 from raftyard.actors.state.specs.backups import Keep
 from raftyard.actors.state.specs.containers import Healthcheck, Mount
 from raftyard.actors.state.values.volume_backups import AnonymousPath
@@ -64,7 +65,7 @@ def test_a_volume_is_backed_up_checked_and_restored(runtime: Runtime, tmp_path: 
     assert runtime.volumes.back_up(task("list", to / "new")) == ()
 
     [_, first] = runtime.volumes.back_up(task("backup", to, pause=True, **written("one"))) or ()
-    assert (first.node, first.size_mib) == ("node_1", 1)
+    assert (first.node, first.size_mib, first.no_copy_reason) == ("node_1", 1, "")
     assert runtime.volumes.back_up(task("check", to, snapshot=first.id)) is None
     for mistake, why in {
         "before": "^the command before the backup ended with 1",
@@ -146,9 +147,15 @@ def test_restic_in_a_container_can_be_cancelled(containers: DockerRuntime, monke
 
 
 @pytest.mark.parametrize("containers", ["docker"], indirect=True)
-def test_containers_that_an_earlier_start_has_paused_continue(containers: DockerRuntime, tmp_path: Path) -> None:
-    id = start(containers, 1, "sleep 1000")
-    until(lambda: containers.volumes.list_named())
+def test_after_a_crash_containers_continue_and_the_copy_is_deleted(containers, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(LocalCopy, "catch_up", lambda copy, _: copy._repository.script("sleep 1000", "the copy"))
+    id, to = start(containers, 1, "sleep 1000"), repository_in(tmp_path)
+
+    def count_volumes() -> int:
+        with containers._api.client() as client:
+            return len(client.volumes()["Volumes"])
+
+    volumes_before = count_volumes()
 
     def states() -> dict[str, str]:
         with containers._api.client() as client:
@@ -156,13 +163,13 @@ def test_containers_that_an_earlier_start_has_paused_continue(containers: Docker
 
     def back_up() -> None:
         with pytest.raises((EngineRefused, EngineAway)):
-            containers.volumes.back_up(task("backup", tmp_path / "backups", pause=True))
+            containers.volumes.back_up(task("backup", to, pause=True))
 
     backup = Thread(target=back_up)
     backup.start()
     until(lambda: states()[id] == "paused" and len(states()) == 2)
     DockerRuntime(containers._api.url, HOME, tmp_path / "next").list_replicas()
-    assert states() == {id: "running"}
+    assert (states(), count_volumes()) == ({id: "running"}, volumes_before)
     backup.join()
 
 

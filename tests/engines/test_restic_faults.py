@@ -12,69 +12,20 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from restic_case import RESTIC, repository_in, restic, task
+from restic_case import RESTIC, repository_in, restic
+from restic_volume import ACL, Volume, describe_tree
 from waiting import until
 
 from raftyard.actors.runtimes.interface import BackupControl, EngineConflict, EngineRefused
 from raftyard.actors.runtimes.processes import background
-from raftyard.actors.runtimes.processes.volume_backups import VolumeBackups
-from raftyard.actors.runtimes.restic import backup, commands, repository
+from raftyard.actors.runtimes.restic import commands, repository
 from raftyard.actors.runtimes.restic.commands import Limit
 from raftyard.actors.state.specs.backups import Keep
 
 pytestmark = [pytest.mark.engines, pytest.mark.skipif(RESTIC is None, reason="apt-get install restic")]
 
-ACL = bytes.fromhex("0200000001000700ffffffff02000700e803000004000500ffffffff10000700ffffffff20000500ffffffff")
 FAILS = "echo the connection was lost >&2; exit 1"
 HANGS = 'touch "$HERE/hangs"; exec sleep 1000'
-
-
-class Volume:
-    """A directory with one file, and a repository with an older backup."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder, self.data, self.to = folder, folder / "data", repository_in(folder)
-        self.data.mkdir()
-        (self.data / "orders").write_text("present")
-        self.groups: list[int] = []
-
-    def run(self, kind: str, **settings):
-        settings.setdefault("to", self.to)
-        return VolumeBackups(self.folder / "paused").run(task(kind, **settings), self.data, lambda: self.groups)
-
-    def restore(self, **settings):
-        return self.run("restore", is_first=False, snapshot=self.run("list")[0].id, **settings)
-
-    def contents(self) -> dict[str, str]:
-        return {file.name: file.read_text() for file in self.data.iterdir()}
-
-    def instead(self, pattern: str, lines: str, program: str = "restic") -> None:
-        """For calls with these arguments. `real` is the program itself."""
-        real = RESTIC if program == "restic" else f"/usr/bin/{program}"
-        script = f'#!/bin/sh\nreal={real} HERE={self.folder}\ncase "$*" in {pattern}) {lines};; esac\nexec $real "$@"'
-        (self.folder / "bin" / program).write_text(script)
-        (self.folder / "bin" / program).chmod(0o755)
-
-    def as_usual(self) -> None:
-        for program in (self.folder / "bin").iterdir():
-            program.unlink()
-
-
-@pytest.fixture
-def volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Volume:
-    (tmp_path / "bin").mkdir()
-    monkeypatch.setenv("PATH", f"{tmp_path}/bin:{os.environ['PATH']}")
-    monkeypatch.setenv("RESTIC_CACHE_DIR", str(tmp_path / "cache"))
-    return Volume(tmp_path)
-
-
-@pytest.fixture
-def sleeper(volume: Volume):
-    """A process that uses the volume."""
-    with subprocess.Popen(["sleep", "1000"], start_new_session=True) as process:
-        volume.groups = [process.pid]
-        yield lambda: Path(f"/proc/{process.pid}/stat").read_text().split()[2]
-        process.kill()
 
 
 # -- backups
@@ -117,6 +68,21 @@ def test_an_upload_that_was_pruned_has_failed_and_the_next_one_is_complete(volum
     volume.run("check", snapshot=volume.run("backup")[-1].id)
 
 
+@pytest.mark.parametrize("pause", [False, True])
+@pytest.mark.parametrize("lost", ["+50k", "+0"], ids=["a file", "everything"])
+def test_data_that_the_repository_has_lost_is_uploaded_again(volume: Volume, lost: str, pause: bool) -> None:
+    (volume.data / "photo").write_bytes(os.urandom(100_000))
+    volume.settle()
+    assert not volume.run("backup", pause=pause)[-1].follows_repair
+    subprocess.run(["find", volume.to / "data", "-type", "f", "-size", lost, "-delete"], check=True)
+    shutil.rmtree(volume.folder / "cache")
+
+    made = volume.run("backup", pause=pause)[-1]
+
+    assert (made.follows_repair, made.no_copy_reason) == (True, "")
+    assert volume.read_backup(made.id) == describe_tree(volume.data)
+
+
 def test_the_lock_of_a_machine_with_the_same_name_stays_until_it_is_stale(volume: Volume, monkeypatch) -> None:
     """Its process does not exist here, so `restic unlock` would remove it."""
     command = [RESTIC, "--repo", volume.to, "backup", "--stdin"]
@@ -142,7 +108,8 @@ def test_only_a_repository_that_has_answered_has_no_backups(volume: Volume, monk
             volume.run("list", to=f"rest:http://127.0.0.1:{closed.getsockname()[1]}/")
 
 
-def test_only_the_last_changes_are_copied_during_the_pause(volume: Volume, sleeper) -> None:
+def test_without_a_local_copy_the_last_changes_are_uploaded_during_the_pause(volume: Volume, sleeper) -> None:
+    volume.forbid_copies()
     state = f"$(cut -d ' ' -f 3 /proc/{volume.groups[0]}/stat)"
     volume.instead("*", f'[ "$1" != backup ] && [ {state} != T ] || echo "$1 {state}" >>"$HERE/calls"')
     control = BackupControl()
@@ -151,12 +118,16 @@ def test_only_the_last_changes_are_copied_during_the_pause(volume: Volume, sleep
     assert (control.pauses.begun, control.pauses.ended, sleeper() != "T") == (1, 1, True)
     assert len(restic(volume.to, "list", "snapshots", "-q").split()) == 2
     assert made.history
+    assert made.no_copy_reason == "unshare: Operation not permitted"
 
 
 def test_a_release_ends_its_pause_early_and_leaves_no_backup(volume: Volume, sleeper, monkeypatch) -> None:
-    monkeypatch.setattr(backup, "PAUSED_FOR_RELEASE", commands.PAUSED._replace(ends_itself_s=0.5))
+    volume.forbid_copies()
+    monkeypatch.setattr(commands, "PAUSED_FOR_RELEASE", commands.PAUSED._replace(ends_itself_s=0.5))
     volume.instead("backup*release=7*", f'trap "" INT; {HANGS}')
-    with pytest.raises(EngineRefused, match="^it would have paused its services for more than 5 s$"):
+    with pytest.raises(
+        EngineRefused, match="^it would have paused its services for more than 5 s, because it could not"
+    ):
         volume.run("backup", pause=True, release=7)
     assert sleeper() != "T"
     assert len(volume.run("list")) == 1
@@ -173,9 +144,10 @@ def test_the_backup_of_a_release_stays_until_that_is_no_longer_listed(volume: Vo
 
 
 def test_a_pause_ends_if_the_copy_makes_no_progress(volume: Volume, sleeper, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(backup, "PAUSED", Limit(total_s=100, idle_s=0.5, stuck_s=0.2))
+    volume.forbid_copies()
+    monkeypatch.setattr(commands, "PAUSED", Limit(total_s=100, idle_s=0.5, stuck_s=0.2))
     monkeypatch.setattr(commands, "_MEASURE_S", 0.1)
-    volume.instead("backup*raftyard,node*", HANGS)
+    volume.instead("backup*raftyard,*node*", HANGS)
     with pytest.raises(EngineRefused, match="^the upload during the pause made no progress for 0.5 s"):
         volume.run("backup", pause=True)
     assert sleeper() != "T"
@@ -185,7 +157,7 @@ def test_a_pause_ends_if_the_copy_makes_no_progress(volume: Volume, sleeper, mon
 @pytest.mark.parametrize(("kind", "call"), [("backup", "backup*"), ("restore", "restore*"), ("check", "dump*")])
 def test_a_job_that_hangs_says_so_and_can_be_cancelled(volume: Volume, kind, call, monkeypatch) -> None:
     monkeypatch.setitem(repository.Repository.script.__kwdefaults__, "limit", Limit(100, 100, stuck_s=0))
-    monkeypatch.setattr(backup, "TRANSFER", Limit(100, 100, stuck_s=0))
+    monkeypatch.setitem(repository.Repository.upload.__kwdefaults__, "limit", Limit(100, 100, stuck_s=0))
     control, id = BackupControl(), volume.run("list")[0].id
     volume.instead(call, HANGS)
     with ThreadPoolExecutor() as pool:

@@ -236,9 +236,19 @@ EXAMPLES = {
     "The last backup of data may lack keys, because Redis could not be made to save first.": problem(
         "backup-unsaved", service="db", volume="data"
     ),
-    "Backups of data may be damaged, because it holds a database and has `pause: false`.": problem(
-        "backup-not-paused", volume="data"
+    "Backups of data may be damaged, because it holds a database that is not paused for them.": problem(
+        "backup-not-paused", volume="data", advice="Remove `pause: false`."
     ),
+    "The repository of data has lost data, so earlier backups may be damaged.": problem(
+        "repository-lost-data", service="db", volume="data"
+    ),
+    "The last backup of data paused its services during the upload.": problem(
+        "backup-without-copy", service="db", volume="data", why="the disk has too few free inodes"
+    ),
+    "The data of db in /data is left behind: its new image no longer declares a volume there.": problem(
+        "volume-dropped", service="db", path="/data"
+    ),
+    "db is paused for a backup of data.": problem("paused-for-backup", service="db", volume="data"),
     "1 replica of db cannot start: the volume data is new to this cluster, and has both files and backups.": problem(
         "volume-new", service="db", volume="data", replicas="1 replica of db", reason="Restore it."
     ),

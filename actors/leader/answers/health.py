@@ -16,7 +16,7 @@ from ...problems.networking.unmovable_services import unmovable_problems
 from ...problems.nodes import node_problems, silence_problems
 from ...problems.services import service_problems, still_simulated
 from ...problems.tokens import token_problems
-from ...problems.volumes import move_problems
+from ...problems.volumes import dropped_volume_problems, move_problems
 from ...responses import ProblemView
 from ...state.machine import ClusterState
 from ..cluster_backups import cluster_backup_problems
@@ -55,6 +55,7 @@ def assess_health(
         *of_controllers,
         *move_problems(state.volume_table().moving.moves.values()),
         *(() if wall_ms is None else backup_problems(state, wall_ms, stuck or {})),
+        *(() if wall_ms is None else dropped_volume_problems(state.service_table(), wall_ms)),
         *open_domain_problems(state.services()),
         *receiver_problems(state),
         *(() if wall_ms is None else token_problems(state.access.tokens(), wall_ms)),

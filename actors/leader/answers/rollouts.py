@@ -146,7 +146,7 @@ def _gather_facts(
     facts["versions"] = _list_versions(source, record, version, is_current_new=is_current_new)
     if undoable:
         facts["stack_rollback"] = command_line("rollback", "-p", record.stack, cluster=source.cluster)
-    if record.spec.depends_on:
+    if record.spec.depends_on or state.service_table().known(name).awaits_backup:
         _add_waits(facts, source, record)
     if has_crashed and _has_newer_dependency(source, name):
         facts["has_newer_dependency"] = True

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...problems.kinds import problem
+from ...problems.volumes import unpaused_problems
 from ...responses import ProblemView
 from ...state.machine import ClusterState
 from ...state.specs.databases.backups import find_data_mount
@@ -35,6 +36,17 @@ def find_gaps(state: ClusterState, backed_up: tuple[BackedUp, ...]) -> Iterator[
         elif newest.history == EMPTY:
             yield problem("backup-empty", service=backup.service, volume=backup.volume)
     yield from _find_forgotten_databases(state, backed_up, reported)
+    yield from _find_unpaused_databases(state)
+
+
+def _find_unpaused_databases(state: ClusterState) -> Iterator[ProblemView]:
+    services = state.service_table()
+    for stack in dict.fromkeys([service.stack for service in services.backed_up()]):
+        if stack:
+            yield from unpaused_problems([service.spec for service in services.of_stack(stack) if service.replicas])
+    for service in services.backed_up():
+        if not service.stack and service.replicas:
+            yield from unpaused_problems([service.spec])
 
 
 def _may_have_files(path: AnonymousPath, record: BackupRecord | None) -> bool:

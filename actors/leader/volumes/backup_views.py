@@ -150,6 +150,10 @@ def _snapshots(record: BackupRecord, zone: str, wall_ms: int | None) -> list[Vol
             view["lacks"] = list(snapshot.lacks)
         if snapshot.is_unsaved:
             view["is_unsaved"] = True
+        if snapshot.no_copy_reason:
+            view["no_copy_reason"] = snapshot.no_copy_reason
+        if snapshot.follows_repair:
+            view["follows_repair"] = True
         views.append(view)
     return views
 
@@ -218,6 +222,12 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
         if record.repeated_jobs and wall_ms - record.restored_ms < NOTIFIED_S * 1_000:
             jobs = some(record.repeated_jobs, "job")
             yield problem("jobs-repeated", jobs=jobs, volume=backup.volume, time_ms=record.restored_ms)
+        if newest is not None and newest.follows_repair:
+            yield problem("repository-lost-data", service=backup.service, volume=backup.volume)
+        if newest is not None and newest.no_copy_reason and backup.settings.pause:
+            yield problem(
+                "backup-without-copy", service=backup.service, volume=backup.volume, why=newest.no_copy_reason
+            )
         if record.check_problem:
             reason = sentence(record.check_problem)
             yield problem("backup-broken", service=backup.service, volume=backup.volume, reason=reason)

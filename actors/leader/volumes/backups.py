@@ -41,6 +41,8 @@ WAITING_LIST_AGAIN_MS = 10_000
 """How soon a repository is asked again while replicas wait for its answer."""
 RESTORE_AGAIN_MS = 600_000
 """The delay after which a volume that could not be restored after a loss is tried again."""
+STARTING_MS = 60_000
+"""How long the backup after a restore waits for the replicas, which could not be paused while they start."""
 CHECK_MS = 7 * 24 * 3_600_000
 """The interval at which the newest backup is read to check it."""
 CHECK_AGAIN_MS = 24 * 3_600_000
@@ -106,7 +108,7 @@ class VolumeBackups(Controller):
                 jobs.append(VolumeJob(id=0, kind="expect", volume=backup.volume, runtime=runtime, identity=identity))
             if record is None or record.job is None or record.job.engine != engine or backup.volume in waiting:
                 continue
-            if record.job.kind != "restore" or state.volumes.can_restore(backup.volume):
+            if not record.job.holds_replicas or state.volumes.can_restore(backup.volume):
                 jobs.append(_job(state, record, record.job, backup))
         return tuple(jobs)
 
@@ -179,6 +181,11 @@ class VolumeBackups(Controller):
                 continue
             if job is not None:
                 continue
+            if record is not None and _is_due_after_restore(state, backup, record, wall_ms):
+                if self._node_for("backup", backup.volume):
+                    start = StartBackupJob(volume=backup.volume, kind="backup", skips_before=True, follows_restore=True)
+                    commands.append(start)
+                continue
             due = self._due_job(backup, record, wall_ms)
             node = due and self._node_for(due[0], backup.volume)
             if due and node:
@@ -231,7 +238,7 @@ class VolumeBackups(Controller):
         scheduled_ms = self._next_scheduled_ms(backup, record.handled_ms)
         if scheduled_ms is not None and scheduled_ms <= wall_ms:
             return "backup", due_before(backup.settings, wall_ms) or wall_ms
-        if record.problem and has_waited:
+        if record.problem and has_waited and not record.failed_for_release:  # Its pause could be long, and by day.
             return "backup", 0
         checked_ms = CHECK_AGAIN_MS if record.check_problem else CHECK_MS
         if record.newest is not None and wall_ms - record.checked_ms >= checked_ms and not record.problem:
@@ -260,6 +267,19 @@ class VolumeBackups(Controller):
         able = with_data if kind == "backup" or with_data.any() else table.ready & table.is_real
         able &= ~table.with_health("broken")
         return next((node.name for node in table.among(able)), "")
+
+
+def _is_due_after_restore(state: ClusterState, backup: BackedUp, record: BackupRecord, wall_ms: int) -> bool:
+    """Check whether to back up restored data now, so that the newest backup is no longer the one that was given up."""
+    if not record.has_gone_back or state.is_trial() or backup.volume in state.volume_table().without_data:
+        return False
+    if not (record.is_listed and record.was_read_with(backup.settings)):
+        return False
+    if record.problem and record.ended_ms != record.restored_ms:
+        return wall_ms - record.ended_ms >= AGAIN_MS
+    service = state.service_table().known(backup.service)
+    is_running = state.running_count(service.name) >= service.replicas - service.held
+    return is_running or wall_ms - record.restored_ms >= STARTING_MS
 
 
 def _can_restore(record: BackupRecord, wall_ms: int) -> bool:
@@ -303,9 +323,12 @@ def _runtime_of(state: ClusterState, backup: BackedUp) -> str:
 
 def _job(state: ClusterState, record: BackupRecord, job: BackupJob, backup: BackedUp) -> VolumeJob:
     key = state.volumes.backup_key() if backup.settings.is_sftp else None
+    kind: str = job.kind
+    if job.step == "before":
+        kind = "find" if job.kind == "restore" else "prepare"
     return VolumeJob(
         id=job.id,
-        kind="prepare" if job.step == "before" else job.kind,
+        kind=kind,
         volume=backup.volume,
         backup=replace(backup.settings, before=()) if job.step == "copy" else backup.settings,
         service=backup.service,
@@ -324,10 +347,14 @@ def _job(state: ClusterState, record: BackupRecord, job: BackupJob, backup: Back
         kept_snapshots=state.list_kept_snapshots(backup.volume),
         redis=state.volumes.redis_servers(backup) if job.kind == "backup" else (),
         project_name=state.volumes.project_name(backup),
+        follows_restore=job.follows_restore,
     )
 
 
 def _end_of(status: VolumeJobStatus, wall_ms: int, rules: int) -> EndBackupJob:
+    if rules < Rules.RESTORES_HAVE_STEPS and status.snapshots:
+        plain = {"no_copy_reason": "", "follows_repair": False, "follows_restore": False}
+        status = replace(status, snapshots=tuple([replace(backup, **plain) for backup in status.snapshots]))
     if rules < Rules.BACKUPS_ARE_USABLE and status.snapshots:
         status = replace(status, snapshots=tuple([replace(backup, is_unsaved=False) for backup in status.snapshots]))
     end = EndBackupJob(volume=status.volume, id=status.id, now_ms=wall_ms, problem=status.problem)

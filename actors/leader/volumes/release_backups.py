@@ -1,6 +1,7 @@
 """Decides the next step for a release that waits for its backups (`state/releases/backups.py`).
 
-The wait never fails a release. It is over once every endangered volume has a result, or the time is up.
+The wait is over once every endangered volume has a result, or the time is up. It only fails a release whose backup is
+required.
 """
 
 from __future__ import annotations
@@ -36,7 +37,15 @@ def decide_step(state: ClusterState, subject: Subject, wait: BackupWait, now_ms:
             is_at_rest = not state.desired_tasks(endangered[volume].service)
             starts.append(StartBackupJob(volume=volume, kind="backup", release=wait.release, skips_before=is_at_rest))
     is_done = all(backup.has_ended for backup in backups.values()) and not _may_find_image(state, wait)
-    if not (is_done or is_late or starts) and backups == known and until_ms == wait.until_ms:
+    required = [backups[volume] for volume, backed in endangered.items() if _is_required(state, backed)]
+    has_failed = any(backup.state == "failed" or (is_late and backup.state != "made") for backup in required)
+    problem = ""
+    if is_late:
+        problem = f"it did not end within {wait.within_s:g} s"
+    elif has_failed:
+        problem = "the backup of another volume has failed"
+    is_over = is_done or is_late or has_failed
+    if not (is_over or starts) and backups == known and until_ms == wait.until_ms:
         return None
     return DecideReleaseBackups(
         stack=subject[0],
@@ -44,10 +53,15 @@ def decide_step(state: ClusterState, subject: Subject, wait: BackupWait, now_ms:
         index=wait.index,
         until_ms=until_ms,
         backups=tuple([backup for volume, backup in backups.items() if backup != known.get(volume)]),
-        starts=tuple(starts),
-        is_over=is_done or is_late,
-        problem=f"it did not end within {wait.within_s:g} s" if is_late else "",
+        starts=() if has_failed else tuple(starts),
+        is_over=is_over,
+        problem=problem,
+        fails_release=has_failed,
     )
+
+
+def _is_required(state: ClusterState, backup: BackedUp) -> bool:
+    return backup.settings.required_for_release and not state.is_trial()  # A trial can make no backups.
 
 
 def _find_obstacle(state: ClusterState, backup: ReleaseBackup, *, is_wanted: bool) -> str:
@@ -67,7 +81,7 @@ def _can_start(state: ClusterState, backup: BackedUp, *, is_patient: bool) -> bo
     """Whether a release's backup can start. An earlier backup has to end first, because it lacks the latest writes. And
     a replica that is starting could neither run `before` nor be paused."""
     record, service = state.volumes.backups().get(backup.volume), state.service_table().known(backup.service)
-    if record is not None and record.job is not None and record.job.kind == "backup":
+    if record is not None and record.job is not None and record.job.kind == "backup" and not record.job.follows_restore:
         return False
     is_starting = state.running_count(service.name) < service.replicas - service.held and not service.awaits_backup
     return not (is_starting and is_patient)

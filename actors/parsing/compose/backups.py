@@ -104,10 +104,19 @@ def _backup(given: Mapping[str, Any], path: str, notes: Notes) -> dict[str, Any]
     if given.get("pause") not in (None, ""):
         backup["pause"] = boolean(given["pause"], f"{path}.pause")
     if given.get("before_release") is not None:
-        backup["before_release"] = boolean(given["before_release"], f"{path}.before_release")
+        backup |= _before_release(given["before_release"], f"{path}.before_release")
     if given.get("environment"):
         backup["env"] = pairs(given["environment"], f"{path}.environment", "AWS_ACCESS_KEY_ID=...")
     return backup
+
+
+def _before_release(given: object, path: str) -> dict[str, bool]:
+    if given == "required":
+        return {"required_for_release": True}
+    try:
+        return {"before_release": boolean(given, path)}
+    except InvalidCall:
+        raise InvalidCall(path, "expected true, false or required", "write before_release: required") from None
 
 
 def _restore_after_s(given: object, path: str, notes: Notes) -> float:

@@ -22,6 +22,7 @@ _WORDS: dict[HaltKind, tuple[str, str, str]] = {
     "scaled-to-zero": ("has no replicas", "Scale it up, or remove it from depends_on.", "raftyard scale {}=1"),
     "missing": ("does not exist", "Create it, or remove it from depends_on.", "raftyard service list"),
     "endless": ("never completes", "Give it the restart condition on-failure.", "raftyard service inspect {}"),
+    "no-backup": ("has failed", "Deploy again to retry it, or add --no-backup to do without.", "raftyard volume list"),
 }
 """For each kind: the state of the service, the advice, and the command that helps."""
 
@@ -58,7 +59,8 @@ def list_held_services(state: ClusterState, known: list[ProblemView]) -> Iterato
     for service in state.service_table().unsettled():
         is_down = not (service.spec.is_job or service.placed) and service.replicas > 0
         is_outdated = service.awaits_admission and not service.is_stopped and service.spec.replicas > 0
-        halt = state.find_halt(service.name) if service.spec.depends_on and (is_down or is_outdated) else None
+        may_wait = bool(service.spec.depends_on) or service.awaits_backup
+        halt = state.find_halt(service.name) if may_wait and (is_down or is_outdated) else None
         if halt is None or halt.service == service.name:
             continue
         if is_down and halt.is_job and halt.kind == "failed":

@@ -8,4 +8,5 @@ to the other host.
 #   records.py     what they tell each other
 #   sender.py      finds what has changed; large_files.py   the same for the parts of large files
 #   receiver.py    makes the other directory equal
+#   local_copy.py  joins the two on one host, for a backup
 """

@@ -34,23 +34,24 @@ class LargeFiles:
         """The read buffer. It is a memory map, because Python hashes a view's underlying object along with the view,
         and hashing a map costs nothing."""
         self._before: dict[int, bytearray] = {}
-        self._now: dict[int, bytearray] = {}
+        self.digests: dict[int, bytearray] = {}
+        """The digests that this round has sent or kept, by inode."""
 
     def begin(self) -> None:
         """Begin the next round."""
-        self._before = self._now
-        self._now = {}
+        self._before = self.digests
+        self.digests = {}
 
     def keep(self, inode: int) -> None:
         """Keep the digests of a file that has not changed."""
         if inode in self._before:
-            self._now[inode] = self._before[inode]
+            self.digests[inode] = self._before[inode]
 
     def send(self, file: int, name: str, found: os.stat_result, *, is_there: bool) -> None:
         """Send an open file. `is_there`: the receiver has it under this name, as it was in the last round."""
         before = self._before.get(found.st_ino) if is_there else None
         self._write(named(b"F" if before is None else b"P", name))
-        self._now[found.st_ino] = now = bytearray()
+        self.digests[found.st_ino] = now = bytearray()
         offset = 0
         size = found.st_size
         while offset < size:

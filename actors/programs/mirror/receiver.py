@@ -75,12 +75,16 @@ class Receiver:
 
     def receive(self) -> None:
         """Receive one round. Everything is on disk afterwards."""
-        while (letter := self._read(1)) != b".":
-            self._handlers[letter]()
+        self.write_round()
         if self._journal is not None:
             self._journal.check()  # Otherwise, the sender may be reading this very directory.
         if ctypes.CDLL(None, use_errno=True).syncfs(self._root):
             raise OSError(ctypes.get_errno(), "the data cannot be written to disk")
+
+    def write_round(self) -> None:
+        """Receive one round, without waiting for the disk."""
+        while (letter := self._read(1)) != b".":
+            self._handlers[letter]()
 
     def _check_room(self) -> None:
         [size] = SIZE.unpack(self._read(SIZE.size))

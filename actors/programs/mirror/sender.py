@@ -28,7 +28,7 @@ _TICK_NS = 1_000_000_000
 _UNSETTLED = 0
 _AHEAD, _AHEAD_BYTES = 128, 1 << 17
 
-_Mark = tuple[int, int]
+Mark = tuple[int, int]
 """The inode and the time of its last change."""
 
 
@@ -77,12 +77,18 @@ class Sender:
 
     def send(self) -> None:
         """Send one round."""
-        self._began_ns = self._now_ns() - _TICK_NS
-        self._is_settled = False
+        self._begin_round(is_settled=False)
         writing = Thread(target=self._settle, daemon=True)
         writing.start()
         if not self._before:
             writing.join()
+        self._send_tree()
+
+    def _begin_round(self, *, is_settled: bool) -> None:
+        self._began_ns = self._now_ns() - _TICK_NS
+        self._is_settled = is_settled
+
+    def _send_tree(self) -> None:
         self._now, self._links = {}, {}
         self._large.begin()
         self._directory(self._root, ".")
@@ -95,8 +101,8 @@ class Sender:
         self._is_settled = True
 
     def _directory(self, folder: int, path: str) -> None:
-        before: dict[str, _Mark] = marshal.loads(self._before[path]) if path in self._before else {}
-        now: dict[str, _Mark] = {}
+        before: dict[str, Mark] = marshal.loads(self._before[path]) if path in self._before else {}
+        now: dict[str, Mark] = {}
         with os.scandir(folder) as entries:
             found = sorted(entries, key=os.DirEntry.inode)  # On disk, this is faster.
         names = {entry.name: None for entry in found}
@@ -132,7 +138,7 @@ class Sender:
     def _open(self, name: str, folder: int, flags: int = os.O_NONBLOCK) -> int:
         return os.open(name, os.O_RDONLY | os.O_NOFOLLOW | flags, dir_fd=folder)
 
-    def _entry(self, folder: int, path: str, entry: os.DirEntry[str], before: _Mark | None) -> _Mark:
+    def _entry(self, folder: int, path: str, entry: os.DirEntry[str], before: Mark | None) -> Mark:
         name = entry.name
         found = entry.stat(follow_symlinks=False)
         inode, changed_ns = found.st_ino, found.st_ctime_ns
@@ -156,27 +162,33 @@ class Sender:
         if is_same:
             self._large.keep(inode)
             return inode, changed_ns
-        mark = inode, changed_ns if self._is_settled and changed_ns < self._began_ns else _UNSETTLED
+        mark = inode, changed_ns if self._has_settled(found) else _UNSETTLED
         if stat.S_ISREG(found.st_mode):
             self._file(folder, name, found, is_there=before is not None and before[0] == inode)
         else:
             self._other(folder, name, found)
         return mark
 
+    def _has_settled(self, found: os.stat_result) -> bool:
+        """Check whether any further change of an entry would give it another change time."""
+        return self._is_settled and found.st_ctime_ns < self._began_ns
+
     def _file(self, folder: int, name: str, found: os.stat_result, *, is_there: bool) -> None:
         file = self._open(name, folder)
         try:
-            if found.st_size >= LARGE:
-                self._large.send(file, name, found, is_there=is_there)
-                return
-            # If the file has grown since, the rest follows in the next round. A larger buffer would take most of the
-            # time.
-            data = os.read(file, found.st_size)
-            attributes = packed_attributes(found, file)
-            self._write(named(b"f", name) + attributes + LENGTH.pack(len(data)))
-            self._write(data)
+            self._send_file(file, name, found, is_there=is_there)
         finally:
             os.close(file)
+
+    def _send_file(self, file: int, name: str, found: os.stat_result, *, is_there: bool) -> None:
+        if found.st_size >= LARGE:
+            self._large.send(file, name, found, is_there=is_there)
+            return
+        # If the file has grown since, the rest follows in the next round. A larger buffer would take most of the time.
+        data = os.read(file, found.st_size)
+        attributes = packed_attributes(found, file)
+        self._write(named(b"f", name) + attributes + LENGTH.pack(len(data)))
+        self._write(data)
 
     def _other(self, folder: int, name: str, found: os.stat_result) -> None:
         attributes = packed_attributes(found, f"/proc/self/fd/{folder}/{name}")

@@ -136,6 +136,8 @@ class EngineQuestions:
                 health["answers"] = [self._table.answers.get(id) for id in running]
             health["listeners"] = self._ports.listening.report(question.cluster)
             health["failing"] = [failing_view(port) for port in self._ports.failing if port.cluster == question.cluster]
+            if paused := self._volumes.list_pauses(question.cluster):
+                health["paused"] = paused
             if paths := [paths_view(replica) for replica in self._ports.paths if replica.cluster == question.cluster]:
                 health["paths"] = paths
             if broken := [broken_view(port) for port in self._ports.broken if port.cluster == question.cluster]:
@@ -189,6 +191,8 @@ class EngineQuestions:
         view = replica_view(wanted, seen, self._checks, None if seen is None else self._used.get(seen.id))
         if self._table.away:
             view["engine_problem"] = self._table.away
+        if volume := self._volumes.find_pause(wanted):
+            view["paused_for"] = volume
         if tracked.ready_after_ns:
             view["start_s"] = round(max(tracked.ready_after_ns.values()) / NS_PER_S, 1)
         return view

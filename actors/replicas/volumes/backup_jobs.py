@@ -11,16 +11,15 @@ from ...messages import VolumeJob, VolumeJobStatus
 from ...runtimes.interface import BackupControl, BackupTask, Pauses, RuntimeVolumes
 from ...runtimes.resource_names import name_on_engine
 from ...runtimes.restic import retention
-from ...runtimes.restic.commands import CANCELLED
 from ...state.specs.backups import VolumeBackup
-from ...state.values.volume_backups import BackupJobKind, Snapshot
+from ...state.values.volume_backups import CANCELLED, BackupJobKind, Snapshot
 from ..engine_messages import CallResult
 from ..runtime_calls import Lane, RuntimeCalls
 from .storage import EngineStorage
 
 JobKey = tuple[str, int, str]
 """The cluster, the ID of the job, and the volume."""
-_LANES: dict[str, Lane] = {"prepare": "prepare", "list": "restore", "restore": "restore"}
+_LANES: dict[str, Lane] = {"prepare": "prepare", "list": "restore", "find": "restore", "restore": "restore"}
 """Services wait for lists and restores, so these do not queue behind long copies."""
 
 
@@ -84,6 +83,7 @@ class BackupJobs:
             kept_snapshots=job.kept_snapshots,
             redis=job.redis,
             project_name=job.project_name,
+            follows_restore=job.follows_restore,
             control=control,
         )
         new = _Attempt(cluster, job, task)
@@ -141,6 +141,11 @@ class BackupJobs:
         """Count how often the replicas with these volumes have been paused so far."""
         found = [self._pauses[cluster, volume] for volume in volumes if (cluster, volume) in self._pauses]
         return Pauses(sum(pauses.begun for pauses in found), sum(pauses.ended for pauses in found))
+
+    def list_paused(self, cluster: str) -> list[str]:
+        """List the volumes whose replicas are paused now."""
+        paused = [place for place, pauses in self._pauses.items() if pauses.begun > pauses.ended]
+        return [volume for own_cluster, volume in paused if own_cluster == cluster]
 
     def __bool__(self) -> bool:
         """Whether this engine has had any job."""

@@ -84,6 +84,18 @@ class EngineVolumes:
         wanted = self._table.wanted.get(key) if self._backups else None
         return Pauses() if wanted is None else self._backups.pauses(key.cluster, volumes_of_replica(wanted))
 
+    def find_pause(self, wanted: DesiredReplica) -> str:
+        """Name the volume for whose backup a replica is paused now. Empty if it is not."""
+        paused = self._backups.list_paused(wanted.key.cluster) if self._backups else []
+        return next((volume for volume in paused if volume in volumes_of_replica(wanted)), "")
+
+    def list_pauses(self, cluster: str) -> dict[str, str]:
+        """List the services that are paused now, each with the volume that is being backed up."""
+        if not (self._backups and self._backups.list_paused(cluster)):
+            return {}
+        replicas = [wanted for key, wanted in self._table.wanted.items() if key.cluster == cluster]
+        return {wanted.service: volume for wanted in replicas if (volume := self.find_pause(wanted))}
+
     def listed(self, listing: Listing) -> None:
         """Begin what is due. The engine has just listed its replicas, so it responds."""
         self.storage.list_volumes(listing.replicas)

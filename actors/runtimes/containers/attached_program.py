@@ -3,14 +3,10 @@ engine connects its standard input and output to this process."""
 
 from __future__ import annotations
 
-import base64
-import io
-import zipfile
-from pathlib import Path
 from struct import Struct
 from typing import Any
 
-from ..mirror_program import SOURCE, Role
+from ..mirror_program import SOURCE, Role, pack_sources
 from .client.sdk_internals import close_attachment, unwrap_socket
 
 PYTHON = "/usr/bin/python3"
@@ -28,16 +24,6 @@ runpy.run_module("mirror", run_name="__main__")
 def command(role: Role, folder: str) -> list[str]:
     """Return the command that starts the program. The program's source is embedded in the command."""
     return [PYTHON, "-S", "-X", "utf8", "-c", _START, pack_sources(SOURCE, ["mirror/*.py"]), role, folder, "-"]
-
-
-def pack_sources(folder: Path, patterns: list[str]) -> str:
-    """Pack files as a ZIP archive in Base64, which only depends on their names and contents."""
-    packed = io.BytesIO()
-    with zipfile.ZipFile(packed, "w") as archive:
-        for file in sorted(file for pattern in patterns for file in folder.glob(pattern)):
-            entry = zipfile.ZipInfo(file.relative_to(folder).as_posix())
-            archive.writestr(entry, file.read_bytes(), zipfile.ZIP_DEFLATED)
-    return base64.b64encode(packed.getvalue()).decode()
 
 
 class AttachedConnection:

@@ -105,6 +105,7 @@ from .signs_of_life import probe_containers
 from .stack_resources import StackResources
 from .usage import ContainerUsage
 from .volumes.adopted import find_hostname
+from .volumes.anonymous import SlotVolumes
 from .volumes.store import ContainerVolumes
 
 _MAX_TRIES = 5
@@ -139,7 +140,7 @@ class DockerRuntime:
         self._folder = folder.resolve()
         self._access = AccessChecks(self._api, home, self._folder, policy or Policy())
         self.disk = EngineDisks(self._api)
-        self.images = Images(self._api, folder / images, self.disk.look)
+        self.images = Images(self._api, folder / images, self.disk.look, SlotVolumes(self._api, home).list_kept_paths)
         self._life = f"{os.getpid()}-{time.time_ns()}"
         self._start_errors: dict[str, str] = {}
         """Why containers could not be started, which Podman does not store."""

@@ -19,10 +19,12 @@ from ...state.values.volume_backups import Snapshot
 from ...storage.durable_files import replace_file
 from ..interface import BackupTask, EngineConflict
 from ..restic import jobs
+from ..restic.local_copy import NoLocalCopy
 from ..restic.repository import environment
 from .background import BackgroundCommand
 
 _PRIVATE = "backup-job-"
+_SHOW_COPY = 'mount --rbind "$1" "$PRIVATE/source" && mount --bind "$PRIVATE/copy" "$1" && shift && exec "$@"'
 
 
 class VolumeBackups:
@@ -41,13 +43,21 @@ class VolumeBackups:
 
     def run(self, task: BackupTask, data: Path, groups: Callable[[], Sequence[int]]) -> tuple[Snapshot, ...] | None:
         """See `RuntimeVolumes.back_up`. `groups` returns the process groups that use the directory `data`."""
+        return jobs.carry_out(task, partial(self._open_place, task, data, groups), self._paused.parent)
+
+    @contextmanager
+    def _open_place(
+        self, task: BackupTask, data: Path, groups: Callable[[], Sequence[int]], has_copy: bool
+    ) -> Iterator[LocalPlace]:
         with ExitStack() as stack:
             private = Path(stack.enter_context(TemporaryDirectory(prefix=_PRIVATE, dir=self._paused.parent)))
             place = LocalPlace(task, data, private, lambda: self._pause(place, groups()))
+            if has_copy:
+                place.add_copy()
             if task.kind == "restore":
                 data.mkdir(parents=True, exist_ok=True)
                 place.files = (stack.enter_context(_locked(data, place)),)
-            return jobs.carry_out(task, place, self._paused.parent)
+            yield place
 
     @contextmanager
     def _pause(self, place: LocalPlace, groups: Sequence[int]) -> Iterator[None]:
@@ -89,15 +99,31 @@ class LocalPlace:
         private: Path,
         pause: Callable[[], AbstractContextManager[None]] = nullcontext,
     ) -> None:
-        self.data = str(data.resolve())
+        self.data = self.source = str(data.resolve())
+        self._private = private.resolve()
+        self._repository = task.settings.to
+        self._prefix: tuple[str, ...] = ()
         self.files: tuple[int, ...] = ()
         self.command: BackgroundCommand | None = None
-        own = environment(task, task.settings.to) | {"PRIVATE": str(private.resolve()), "PYTHON": sys.executable}
+        own = environment(task, task.settings.to) | {"PYTHON": sys.executable}
+        own |= {"PRIVATE": str(self._private), "SCRATCH": str(self._private)}
         self._variables = {"HOME": str(Path.home()), **os.environ, **own}
         self._pause = pause
 
+    def add_copy(self) -> None:
+        """Let commands see a directory for a local copy at the volume's path, which backups record. That takes a mount
+        namespace. Raises NoLocalCopy."""
+        if sys.platform != "linux" or os.geteuid() != 0:
+            raise NoLocalCopy("for processes, that needs a server that runs as root on Linux")
+        if self._repository.startswith("/") and Path(self._repository).resolve().is_relative_to(self.data):
+            raise NoLocalCopy("the repository is inside the volume")
+        for name in ("source", "copy"):
+            (self._private / name).mkdir()
+        self.source = str(self._private / "source")
+        self._prefix = "unshare", "--mount", "sh", "-c", _SHOW_COPY, "sh", self.data
+
     def start(self, words: Sequence[str], variables: Mapping[str, str]) -> BackgroundCommand:
-        self.command = BackgroundCommand(words, {**self._variables, **variables}, files=self.files)
+        self.command = BackgroundCommand((*self._prefix, *words), {**self._variables, **variables}, files=self.files)
         return self.command
 
     def make_room(self, more_mib: int) -> bool:

@@ -45,6 +45,7 @@ def with_room(repository: Repository, upload: Callable[[], T]) -> T:
         return upload()
     except EngineRefused as error:
         task = repository.task
+        _check_local_disk(repository, error)
         is_full = output.may_be_full(str(error))
         if task.settings.keep == Keep() and is_full:
             raise EngineRefused(f"{error}; if the repository is full, add `keep` to delete old backups") from None
@@ -55,11 +56,18 @@ def with_room(repository: Repository, upload: Callable[[], T]) -> T:
     try:
         return upload()
     except EngineRefused as error:
+        _check_local_disk(repository, error)
         if not output.may_be_full(str(error)) or repository.task.control.is_cancelled:
             raise
         if not _make_room(repository, is_full=True, spares_recent=False):
             raise
     return upload()
+
+
+def _check_local_disk(repository: Repository, error: EngineRefused) -> None:
+    """Raise an error if the disk that is full is not the repository's, so that deleting backups would not help."""
+    if output.is_local_disk_full(str(error)):
+        raise EngineRefused(f"the disk of {repository.task.node} is full: {error}") from None
 
 
 def _make_room(repository: Repository, *, is_full: bool, spares_recent: bool) -> bool:

@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import NamedTuple, Protocol
 
-from ..interface import BackupControl, EngineRefused
+from ...state.values.volume_backups import CANCELLED
+from ..interface import BackupControl, BackupTask, EngineRefused
 
-CANCELLED = "it was cancelled"
 _WAIT_S = 0.2
 _MEASURE_S = 5.0
 _PROGRESS_BYTES = 256 << 10
@@ -36,10 +36,14 @@ class Command(Protocol):
 
 
 class Place(Protocol):
-    """Where the commands of one job run, all with the variables of `repository.environment`, and $PYTHON."""
+    """Where the commands of one job run, all with the variables of `repository.environment`, $PYTHON, and
+    $SCRATCH, a private directory on a disk."""
 
     data: str
-    """The directory with the volume."""
+    """The directory that restic backs up or restores."""
+    source: str
+    """The directory with the volume. If that is not `data`, then `data` is an empty directory for a local copy, which
+    is deleted with the place."""
 
     def start(self, words: Sequence[str], variables: Mapping[str, str]) -> Command: ...
 
@@ -61,8 +65,13 @@ class Limit(NamedTuple):
     is_blind: bool = False
     can_cancel: bool = True
     ends_itself_s: float = 0.0
-    """After this time, restic is interrupted by a `timeout` command that runs next to it, which is quicker than asking
-    an engine to do so."""
+    """After this time, the program is interrupted by a `timeout` command that runs next to it, which is quicker than
+    asking an engine to do so."""
+
+    @property
+    def timeout_command(self) -> str:
+        """What a script puts before its program for `ends_itself_s`."""
+        return f"timeout --foreground -s INT -k 0.3 {self.ends_itself_s:g}" if self.ends_itself_s else ""
 
 
 OPENING = Limit(total_s=60, idle_s=60, stuck_s=60)
@@ -71,8 +80,12 @@ minutes, and all versions wait for a silent server."""
 TRANSFER = Limit(total_s=7 * 24 * 3600, idle_s=15 * 60, stuck_s=60)
 PAUSED = Limit(total_s=10 * 60, idle_s=30, stuck_s=15)
 PAUSED_FOR_RELEASE = PAUSED._replace(ends_itself_s=4.0)
-"""A release pauses a service for at most 5 s, which includes ending restic, and the calls of the engine."""
+"""A release pauses a service for at most 5 s, which includes ending the copy, and the calls of the engine."""
 FINISHING = TRANSFER._replace(can_cancel=False)
+
+
+def limit_pause(task: BackupTask) -> Limit:
+    return PAUSED_FOR_RELEASE if task.release and not task.settings.required_for_release else PAUSED
 
 
 class TimeIsUp(EngineRefused):

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 
 from ...state.values.volume_backups import Snapshot
@@ -12,13 +12,15 @@ from ..reasons import end_of_output
 from ..shell_scripts import read_script
 from .backup import back_up
 from .commands import Command, Limit, Place, TimeIsUp, finish
+from .local_copy import NoLocalCopy, install_program
 from .repository import Repository
-from .restore import restore
+from .restore import find_backup, restore
 from .ssh import logged_in
 from .texts import store_text
 
 BEFORE = "the command before the backup"
 KNOWN_HOSTS = "backup_known_hosts"
+MAX_REASON = 200
 SAVE_REDIS = ("sh", "-c", read_script(__file__, "save_redis.sh"), "sh")
 _SAVING = Limit(total_s=10 * 60, idle_s=10 * 60, stuck_s=5 * 60, is_blind=True)
 
@@ -49,8 +51,23 @@ def open_repository(task: BackupTask, place: Place, folder: Path) -> Iterator[Re
         yield repository
 
 
-def carry_out(task: BackupTask, place: Place, folder: Path) -> tuple[Snapshot, ...] | None:
-    """See `RuntimeVolumes.back_up`. `folder` is where the runtime stores its own files."""
+def carry_out(
+    task: BackupTask, open_place: Callable[[bool], AbstractContextManager[Place]], folder: Path
+) -> tuple[Snapshot, ...] | None:
+    """See `RuntimeVolumes.back_up`. `open_place` is told whether the place is for a local copy, and may then raise
+    NoLocalCopy. `folder` is where the runtime stores its own files."""
+    if task.kind == "backup" and task.settings.pause:
+        try:
+            with open_place(True) as place:
+                install_program(Repository(place, task))
+                return _carry_out_in(task, place, folder)
+        except NoLocalCopy as reason:
+            task.control.no_copy_reason = str(reason)[:MAX_REASON]
+    with open_place(False) as place:
+        return _carry_out_in(task, place, folder)
+
+
+def _carry_out_in(task: BackupTask, place: Place, folder: Path) -> tuple[Snapshot, ...] | None:
     with open_repository(task, place, folder) as repository:
         if task.kind == "backup":
             return back_up(repository)
@@ -58,6 +75,9 @@ def carry_out(task: BackupTask, place: Place, folder: Path) -> tuple[Snapshot, .
             return store_text(repository)
         if task.kind == "restore":
             return restore(repository)
+        if task.kind == "find":
+            find_backup(repository)
+            return None
         if not repository.open():
             return ()
         if task.kind == "check":

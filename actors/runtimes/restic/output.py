@@ -21,10 +21,17 @@ VOIDS = "voids"
 LACKS = "lacks="
 """Begins a tag with a path whose files a backup lacks. It is percent-encoded, because commas separate tags."""
 UNSAVED = "unsaved"
+REPAIRED = "repaired"
+AFTER_RESTORE = "after-restore"
+NO_COPY = "no-copy"
+"""A tag whose value says why a backup was uploaded during its pause. It is percent-encoded, too."""
 PROJECT = "project"
 """A tag whose value is the stack of a directory, and its path in the project. It is percent-encoded, too."""
 _FULL = re.compile(r"no space left|quota|insufficient storage|SSH_FX_FAILURE", re.IGNORECASE)
 """Matches errors that may mean a full repository. OpenSSH's SFTP server has no specific code for a full disk."""
+_LOCAL_FILE = re.compile(r"restic-temp-pack|open cache|/[0-9a-f]{64}/(data|index|snapshots)\b")
+"""Matches errors about restic's temporary files, and its cache."""
+_DAMAGED_PACK = re.compile(r"pack [0-9a-f]{8,64}: (does not exist|unexpected file size)")
 _LINE = re.compile(r"^(Fatal: |error: |rclone: |subprocess ssh: )+")
 _NOISE = re.compile(
     r"Is there a repository at|^the `unlock` command|^\s*$|^unlock|signal [\w /]{1,30} received|Permanently add"
@@ -45,7 +52,7 @@ _ABSENT = re.compile(
 )
 """How each storage says that the file or its bucket is missing. Refusals can have similar words: Amazon says that a
 revoked access key "does not exist" in its records."""
-_HARMLESS = re.compile("no such file or directory|storing the file again")
+_HARMLESS = re.compile("no such file or directory|storing the file again|the repository could be damaged")
 _NO_REPOSITORY, _SOME_UNREAD = 10, 3
 """The exit codes of restic. Versions before 0.17 do not have `_NO_REPOSITORY`."""
 
@@ -76,6 +83,9 @@ class Stored(msgspec.Struct):
             lacks=tuple(unquote(tag.removeprefix(LACKS)) for tag in self.tags if tag.startswith(LACKS)),
             release=int(release) if release.isdecimal() and len(release) < 10 else 0,
             is_unsaved=UNSAVED in self.tags,
+            no_copy_reason=unquote(self.tag(NO_COPY)),
+            follows_repair=REPAIRED in self.tags,
+            follows_restore=AFTER_RESTORE in self.tags,
         )
 
 
@@ -134,6 +144,21 @@ def may_be_full(errors: str) -> bool:
     return bool(_FULL.search(errors))
 
 
+def is_local_disk_full(errors: str) -> bool:
+    return may_be_full(errors) and bool(_LOCAL_FILE.search(errors))
+
+
+def names_damaged_pack(report: str) -> bool:
+    """Check whether `restic check` has found that a file of the repository is missing or truncated."""
+    return bool(_DAMAGED_PACK.search(report))
+
+
+def count_unmodified(result: Result) -> int | None:
+    """Return how many files `restic backup` has taken from its parent without reading them."""
+    found = re.search(r"(?m)^Files: .{1,80} (\d{1,19}) unmodified", result.output)
+    return int(found[1]) if found else None
+
+
 def saved_id(result: Result) -> str:
     """Return the ID of the snapshot that `restic backup` has made. It makes one even if some files could not be
     read."""
@@ -143,8 +168,8 @@ def saved_id(result: Result) -> str:
 
 def has_read_everything(result: Result) -> bool:
     """Check that a backup has read all files, ignoring harmless errors. It is normal that files of a running service
-    disappear while they are copied. restic also reports it as an error if it has uploaded a file again because the
-    repository had lost it."""
+    disappear while they are copied. restic also reports it as an error if it has uploaded a file or directory again
+    because the repository had lost it."""
     errors = [line for line in result.errors.splitlines() if line.startswith("error")]
     are_harmless = bool(errors) and all(map(_HARMLESS.search, errors))
     return result.code == 0 or (result.code == _SOME_UNREAD and are_harmless)

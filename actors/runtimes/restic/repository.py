@@ -13,8 +13,7 @@ from .commands import FINISHING, OPENING, TRANSFER, Limit, Place, Result, TimeIs
 OLDEST = "0.14"
 STALE_MS = 31 * 60_000
 """restic renews its locks every five minutes, and regards them as stale after thirty."""
-_RESTIC = 'command -v restic >/dev/null || exit 127; exec restic "$@"'
-_TIMED_RESTIC = 'exec timeout --foreground -s INT -k 0.3 {seconds:g} restic "$@"'
+_RESTIC = 'command -v restic >/dev/null || exit 127; exec {timeout} restic "$@"'
 TIMED_OUT = (124, 137)
 """The exit codes of `timeout` after it has interrupted or killed its command."""
 _INSTALL = f"restic is not installed here; install version {OLDEST} or newer, for example with: apt install restic"
@@ -42,8 +41,8 @@ class Repository:
         """Added to the environment of commands."""
 
     def script(self, text: str, what: str, *words: str, limit: Limit = TRANSFER, secret: str = "") -> Result:
-        """Run a script of the shell, with the directory of the volume in $DATA, and `secret` in $SECRET."""
-        variables = self.variables | {"DATA": self.place.data, "SECRET": secret}
+        """Run a script of the shell, with the place's directories in $DATA and $SOURCE, and `secret` in $SECRET."""
+        variables = self.variables | {"DATA": self.place.data, "SOURCE": self.place.source, "SECRET": secret}
         text = f"exec 3>&2\n{text}"  # For the errors of ssh, as set_up_ssh.sh explains.
         try:
             return finish(self.place.start(("sh", "-c", text, "sh", *words), variables), what, limit, self.task.control)
@@ -54,13 +53,19 @@ class Repository:
     def restic(self, what: str, *words: str, limit: Limit = TRANSFER) -> Result:
         """Run restic. If another program has locked the repository, and its locks turn out to be stale, run it
         again."""
-        script = _TIMED_RESTIC.format(seconds=limit.ends_itself_s) if limit.ends_itself_s else _RESTIC
+        script = _RESTIC.format(timeout=limit.timeout_command)
         result = self.script(script, what, *words, limit=limit)
         if result.code == 127:
             raise EngineRefused(_INSTALL)
         if output.is_locked(result) and limit is TRANSFER and self._unlock():
-            return self.script(_RESTIC, what, *words, limit=limit)
+            return self.script(script, what, *words, limit=limit)
         return result
+
+    def upload(self, what: str, tags: tuple[str, ...], *options: str, limit: Limit = TRANSFER) -> Result:
+        """Run `restic backup`. Its snapshot has yet to be confirmed."""
+        data = self.place.data
+        words = "backup", "--host", self.task.name, "--tag", ",".join(tags), "--exclude", f"{data}/.raftyard-new"
+        return self.restic(what, *words, *options, data, limit=limit)
 
     def read(self, what: str, *words: str) -> str:
         """Run a command that changes nothing, and therefore need not wait for a lock. Returns its output."""

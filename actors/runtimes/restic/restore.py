@@ -10,12 +10,12 @@ from contextlib import suppress
 
 import msgspec
 
-from ...state.values.volume_backups import Snapshot
+from ...state.values.volume_backups import CANCELLED, Snapshot
 from ..interface import EngineConflict, EngineRefused
 from ..shell_scripts import read_script
 from . import output
 from .backup import add_snapshot
-from .commands import CANCELLED, FINISHING
+from .commands import FINISHING
 from .repository import Repository
 
 SPARE_MIB = 64
@@ -53,20 +53,27 @@ def restore(repository: Repository) -> tuple[Snapshot, ...] | None:
     return None
 
 
-def _fetch(repository: Repository, free_mib: int) -> None:
+def find_backup(repository: Repository) -> output.Stored:
+    """Open the repository, and find the backup that the task restores."""
     task = repository.task
-    if task.control.is_cancelled:
-        raise EngineRefused(CANCELLED)
     listed = repository.snapshots().backups if repository.open() else []
     found = [stored for stored in listed if stored.id.startswith(task.snapshot)]
     if len(found) != 1:
         raise EngineRefused(f"the repository has no backup {task.snapshot} of {task.name}")
-    needed_mib, options = _needs(repository, found[0])
+    return found[0]
+
+
+def _fetch(repository: Repository, free_mib: int) -> None:
+    task = repository.task
+    if task.control.is_cancelled:
+        raise EngineRefused(CANCELLED)
+    backup = find_backup(repository)
+    needed_mib, options = _needs(repository, backup)
     if free_mib <= needed_mib and not repository.place.make_room(needed_mib):
         raise EngineRefused(f"the backup needs {needed_mib} MiB, and the disk of {task.node} has {free_mib} MiB free")
     if not task.accepts_loss:
         _save_present_data(repository)
-    words = found[0].id, found[0].paths[0], *options
+    words = backup.id, backup.paths[0], *options
     repository.checked(repository.script(_STEPS, "the download", "download", *words))
 
 

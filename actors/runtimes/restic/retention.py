@@ -46,14 +46,14 @@ def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
 
 
 def kept_with_releases(snapshots: Sequence[Snapshot], keep: Keep, held: Collection[str]) -> tuple[Snapshot, ...]:
-    """Apply `keep` so that backups made before releases do not displace other backups.
+    """Apply `keep` so that backups made before releases or after restores do not displace other backups.
 
     Such a backup is kept if a listed release holds it (`held`), or if `keep` would choose it among all snapshots. The
     second rule is for a new cluster, which lists no releases and may have no newer backup.
     """
-    ordinary = [snapshot for snapshot in snapshots if not snapshot.release]
+    ordinary = [snapshot for snapshot in snapshots if not snapshot.is_extra]
     staying = {*held, *[snapshot.id for snapshot in kept(ordinary, keep)]}
-    staying |= {snapshot.id for snapshot in kept(snapshots, keep) if snapshot.release}
+    staying |= {snapshot.id for snapshot in kept(snapshots, keep) if snapshot.is_extra}
     return tuple(snapshot for snapshot in snapshots if snapshot.id in staying)
 
 

@@ -28,7 +28,7 @@ def logged_in(repository: Repository, known_hosts: Path) -> Iterator[None]:
     """Let restic use SFTP within this context. The place provides $PRIVATE, a directory that is deleted when the job
     ends, and $USER_SSH if the user's keys and settings are not in $HOME/.ssh."""
     task = repository.task
-    if task.creates_key:
+    if task.creates_key and task.control.new_key is None:
         task.control.new_key = new_key()
     key = task.ssh_key or task.control.new_key
     known = _read(known_hosts)

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ...state.values.volume_backups import Snapshot
-from .backup import confirm_snapshot
 from .cleanup import apply_retention, with_room
+from .confirmation import confirm_snapshot, verify_index
 from .output import Stored
 from .repository import Repository
 
@@ -29,7 +29,7 @@ def store_text(repository: Repository) -> tuple[Snapshot, ...]:
 
 def _upload_file(repository: Repository, file: str) -> str:
     task = repository.task
-    indexes = repository.ids("index")
+    indexes = verify_index(repository)
     tags = f"raftyard,node={task.node},history={task.history}"
     result = repository.restic("the upload", "backup", "--force", "--host", task.name, "--tag", tags, file)
     return confirm_snapshot(repository, result, indexes)

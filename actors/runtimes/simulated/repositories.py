@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from ...state.values.volume_backups import Snapshot
+from ...state.values.volume_backups import CANCELLED, Snapshot
 from ...units import NS_PER_MS, ns_from_s
 from ..interface import BackupTask, EngineRefused
 from ..restic import retention
-from ..restic.commands import CANCELLED, PAUSED_FOR_RELEASE
+from ..restic.commands import limit_pause
 from .steps import Step, Steps
 from .volumes import SimulatedVolume
 
@@ -36,10 +36,9 @@ class SimulatedRepositories:
         """See `RuntimeVolumes.back_up`. `volumes` are the engine's volumes."""
         to = task.settings.to
         if task.kind == "backup" and task.settings.pause and task.volume in volumes:
-            max_pause_s = PAUSED_FOR_RELEASE.ends_itself_s if task.release else math.inf
-            pause_s = min(self.takes_s.get(task.kind, 0), max_pause_s)
-            volumes[task.volume].paused_until_ns = now_ns() + ns_from_s(pause_s)
-        yield from _wait(task, self.takes_s.get(task.kind, 0), now_ns)
+            yield from _wait_paused(task, volumes[task.volume], self.takes_s.get(task.kind, 0), now_ns)
+        else:
+            yield from _wait(task, self.takes_s.get(task.kind, 0), now_ns)
         if task.kind == "prepare":
             return None
         if self.problem or self.is_intact.get(to) is False:
@@ -54,13 +53,15 @@ class SimulatedRepositories:
             self._add(task, volumes[task.volume], now_ns(), is_replaced=False)
             staying = retention.kept_with_releases([*known], task.settings.keep, task.kept_snapshots)
             staying += retention.select_recent([*known], task.settings.keep, (self.epoch_ns + now_ns()) // NS_PER_MS)
-            if not task.release:
+            if not (task.release or task.follows_restore):
                 for expired in known.keys() - {*staying}:
                     del known[expired]
-        elif task.kind == "restore":
+        elif task.kind in ("find", "restore"):
             found = next((data for snapshot, data in known.items() if snapshot.id == task.snapshot), None)
             if found is None:
                 raise EngineRefused(f"the repository has no backup {task.snapshot} of {task.name}")
+            if task.kind == "find":
+                return None
             present = volumes.setdefault(task.volume, SimulatedVolume())
             if present.written_ns and not task.accepts_loss:
                 self._add(task, present, now_ns(), is_replaced=True)
@@ -84,12 +85,25 @@ class SimulatedRepositories:
             history=data.history,
             lacks=task.lacks,
             release=task.release,
+            follows_restore=task.follows_restore,
         )
         self.backups[task.settings.to, _name_of(task)][made] = data.copy()
 
 
 def _name_of(task: BackupTask) -> str:
     return task.project_name or task.name
+
+
+def _wait_paused(task: BackupTask, volume: SimulatedVolume, takes_s: float, now_ns: Callable[[], int]) -> Steps[None]:
+    """Let a backup take its time, as much of it as possible with its services paused."""
+    pause_s = min(takes_s, limit_pause(task).ends_itself_s or math.inf)
+    volume.paused_until_ns = now_ns() + ns_from_s(pause_s)
+    task.control.pauses.begun += 1
+    try:
+        yield from _wait(task, pause_s, now_ns)
+    finally:
+        task.control.pauses.ended += 1
+    yield from _wait(task, takes_s - pause_s, now_ns)
 
 
 def _wait(task: BackupTask, takes_s: float, now_ns: Callable[[], int]) -> Steps[None]:

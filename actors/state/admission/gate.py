@@ -32,7 +32,7 @@ from .waits import BACKUPS, IMAGE_CHECK, Met, Wait, await_condition, find_admitt
 def waits_for(tables: ClusterTables, service: Service, met: Met | None = None) -> Iterator[Wait]:
     """Yield what the wanted version of a service waits for. A job asks again before each attempt."""
     if service.awaits_backup:
-        return iter([Wait(BACKUPS)])
+        return iter([Wait(BACKUPS, service.name if tables.releases.lacks_backup(service) else "")])
     if service.admitted is None and (jobs := jobs_under_way(service, tables.services)):
         return (await_condition(tables, job, "completed") for job in jobs)  # Older hosts would start the old version.
     is_due = runs_once(service) and not (service.placed or service.done)

@@ -9,12 +9,14 @@ from ..services.running_jobs import select_runs
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, has_failed
+from .waits import BACKUPS
 
-HaltKind = Literal["failed", "paused", "rolled-back", "stopped", "scaled-to-zero", "missing", "endless"]
+HaltKind = Literal["failed", "paused", "rolled-back", "stopped", "scaled-to-zero", "missing", "endless", "no-backup"]
 
 
 class Halt(NamedTuple):
-    """A service that keeps others waiting, and why. endless: it has to complete, but always restarts."""
+    """A service that keeps others waiting, and why. endless: it has to complete, but always restarts.
+    no-backup: a required backup has failed, which `service` then describes."""
 
     service: str
     kind: HaltKind
@@ -26,6 +28,8 @@ def find_halt(tables: ClusterTables, name: str, condition: str) -> Halt | None:
     service = tables.services.find(name)
     if service is None:
         return Halt(name, "missing")
+    if tables.releases.lacks_backup(service):
+        return Halt(BACKUPS, "no-backup")
     if service.withdrawn_for:
         return Halt(service.withdrawn_for, "rolled-back")
     kind = _classify(tables, service, condition)

@@ -45,6 +45,11 @@ class ReleaseQueries:
         """The releases that wait for their backups."""
         return self._tables.releases.backup_waits
 
+    def lacks_release_backup(self, subject: Subject) -> bool:
+        """Check whether a required backup has failed, so that new versions of a stack or service cannot start."""
+        services = map(self._tables.services.find, self._tables.releases.histories[subject].versions)
+        return any(service is not None and self._tables.releases.lacks_backup(service) for service in services)
+
     def list_endangered(self, subject: Subject, wait: BackupWait) -> list[BackedUp]:
         """List the volumes to back up before the waiting services start."""
         return backup_choice.list_endangered(self._tables, subject, wait)

@@ -3,6 +3,9 @@
 A deployment that allows time for backups holds back every service that it has changed, if the stack has backups. The
 previous release serves meanwhile. That is all that `apply` decides: the leader says which volumes are backed up, if
 any, and when the wait is over (`leader/volumes/release_backups.py`). The results become part of the release.
+
+If a required backup fails, the wait ends, but its services keep `awaits_backup`. The next deployment makes them wait
+for another attempt, unless it skips the backups.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from ..services.outcomes import record_failure
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.releases import ReleaseHistory, Subject, subject_of
@@ -35,10 +39,11 @@ def review_wait(
         return
     if isinstance(command, c.PutStack | c.PutService) and command.backup_within_s is not None:
         history.backup_within_s, deployed_at = command.backup_within_s, change.index
-        if subject in tables.releases.backup_waits:
-            # The deployment may also have returned to what still runs.
-            unchanged = [service for service in services if _has_started(tables, service)]
-            _let_go(tables, change, subject, unchanged if command.backup_within_s else services)
+        # The deployment may also have returned to what still runs.
+        unchanged = [service for service in services if service.awaits_backup and _has_started(tables, service)]
+        _let_go(tables, change, subject, unchanged if command.backup_within_s else services)
+        if retried := [service for service in services if tables.releases.lacks_backup(service)]:
+            _retry(tables, change, subject, history, retried)
     elif isinstance(command, c.Observe):
         deployed_at = history.last_change.index  # A host has found an image that this deployment asked for.
     else:
@@ -49,6 +54,15 @@ def review_wait(
         return
     if changed := [service for service in services if _has_new_version(tables, change, service)]:
         _hold(tables, change, subject, history, changed)
+
+
+def _retry(
+    tables: ClusterTables, change: Change, subject: Subject, history: ReleaseHistory, services: list[Service]
+) -> None:
+    """Make these services wait for new backups, because the earlier ones would lack the latest writes."""
+    if subject not in tables.releases.backup_waits:
+        tables.releases.store_wait(subject, BackupWait(release=history.releases[-1].number))
+    _hold(tables, change, subject, history, services)
 
 
 def _has_backups(tables: ClusterTables, subject: Subject) -> bool:
@@ -82,12 +96,11 @@ def _hold(
 
 
 def _let_go(tables: ClusterTables, change: Change, subject: Subject, services: list[Service]) -> None:
-    wait = tables.releases.backup_waits.get(subject)
-    if wait is None:
-        return
     for service in services:
-        service.awaits_backup = False
-    if not any(service.awaits_backup for service in _find_services(tables, wait.services)):
+        if service.awaits_backup:
+            service.awaits_backup = False
+    wait = tables.releases.backup_waits.get(subject)
+    if wait is not None and not any(service.awaits_backup for service in _find_services(tables, wait.services)):
         _end_wait(tables, change, subject, SKIPPED)
 
 
@@ -106,12 +119,14 @@ def decide(tables: ClusterTables, change: Change, command: c.DecideReleaseBackup
             backups[start.volume] = ReleaseBackup(volume=start.volume, state="failed", problem=refusal.outcome.reason)
     tables.releases.store_wait(subject, replace(wait, until_ms=command.until_ms, backups=tuple(backups.values())))
     if command.is_over:
-        _end_wait(tables, change, subject, command.problem)
+        _end_wait(tables, change, subject, command.problem, fails_release=command.fails_release)
     return Outcome(services=True)
 
 
-def _end_wait(tables: ClusterTables, change: Change, subject: Subject, problem: str) -> None:
-    """Let all services start. Backups that have not ended are cancelled, and have failed with this problem."""
+def _end_wait(
+    tables: ClusterTables, change: Change, subject: Subject, problem: str, *, fails_release: bool = False
+) -> None:
+    """Let all services start, or fail. Backups that have not ended are cancelled, and have failed with this problem."""
     wait, backups = tables.releases.backup_waits[subject], []
     for backup in wait.backups:
         record = tables.backups.get(backup.volume)
@@ -121,7 +136,10 @@ def _end_wait(tables: ClusterTables, change: Change, subject: Subject, problem: 
     tables.releases.store_wait(subject, replace(wait, backups=tuple(backups)))
     del tables.releases.backup_waits[subject]
     for service in _find_services(tables, wait.services):
-        service.awaits_backup = False
+        if fails_release and service.awaits_backup:
+            record_failure(tables, service)
+        else:
+            service.awaits_backup = False
 
 
 def _find_services(tables: ClusterTables, names: Iterable[str]) -> list[Service]:

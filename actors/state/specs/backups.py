@@ -58,6 +58,8 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
     """Whether a release that may change the data waits for a backup."""
     project_path: Annotated[str, msgspec.Meta(max_length=MAX_PROJECT_PATH)] = ""
     never_pause: bool = False
+    required_for_release: bool = False
+    """Whether the backup before a release may pause for longer, and the release fails without it."""
 
     @property
     def states_pause(self) -> bool:

@@ -488,6 +488,7 @@ NEWER_IN_SPECS = {
     **needing(Rules.SERVICES_HAVE_STEPS, "ServiceSpec.pre_start_of", "Mount.nocopy", "EngineOptions.volume_image"),
     "VolumeBackup.before_release": Rules.RELEASES_WAIT_FOR_BACKUPS,
     **needing(Rules.BACKUPS_ARE_USABLE, "VolumeBackup.project_path", "VolumeBackup.never_pause"),
+    "VolumeBackup.required_for_release": Rules.BACKUPS_CAN_BE_REQUIRED,
 }
 """The version of the rules (`commands.RULES`) that each newer part of a spec needs. A spec that uses such a part waits
 until all hosts know that version."""

@@ -138,6 +138,11 @@ def is_written_alone(mount: Mount) -> bool:
     return (mount.type == "volume" or is_data(mount)) and not (mount.shared or mount.read_only or _is_in_memory(mount))
 
 
+def is_mounted(spec: ServiceSpec, path: str) -> bool:
+    """Check whether a spec mounts anything at this path, or at a parent."""
+    return any(contains(normalized(mount.target), normalized(path)) for mount in spec.volumes)
+
+
 def written_mounts(spec: ServiceSpec) -> list[Mount]:
     """Select the mounts through which replicas write to named volumes and data directories."""
     return [

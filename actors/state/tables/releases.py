@@ -104,6 +104,13 @@ class ReleaseTable:
             if release.number >= wait.release:
                 releases[position] = replace(release, backups=wait.backups)
 
+    def lacks_backup(self, service: Service) -> bool:
+        """Check whether the new version of a service cannot start, because a required backup has failed."""
+        if not service.awaits_backup:
+            return False
+        wait = self.backup_waits.get(subject_of(service.stack, service.name))
+        return wait is None or service.name not in wait.services
+
     def record_backup(self, ended: ReleaseBackup) -> None:
         """Store the result of a backup, if a release still waits for it."""
         for subject, wait in list(self.backup_waits.items()):

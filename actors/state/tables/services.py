@@ -176,6 +176,8 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """A service that was rolled back while the newer version waited for it (`state/services/withdrawals.py`)."""
     left_out: tuple[str, ...] = ()
     """The services that its last deployment has left as they were, as `up --no-deps` does."""
+    dropped_paths: tuple[str, ...] = ()
+    """The `volume_paths` of the previous image that the present one lacks."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Set an attribute, and mark the views of the service as outdated."""

@@ -16,8 +16,9 @@ class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """A backup, restore or other job that an engine is running for a volume.
 
     id: the log entry that requested the job. step: for a backup with `before`, whether that command is running or has
-    run. For a restore: `snapshot` is the backup to restore, `node` is the node that was named, `is_automatic` means
-    that a loss was the reason, and `accepts_loss` means that the current data is not backed up first.
+    run. For a restore: the step `before` finds the backup while the replicas still run, `snapshot` is the backup to
+    restore, `node` is the node that was named, `is_automatic` means that a loss was the reason, and `accepts_loss`
+    means that the current data is not backed up first.
     """
 
     id: int
@@ -31,6 +32,12 @@ class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     accepts_loss: bool = False
     release: int = 0
     """The release that waits for this backup."""
+    follows_restore: bool = False
+    """Whether this backup is only made because a restore has gone back. Any other job may take its place."""
+
+    @property
+    def holds_replicas(self) -> bool:
+        return self.kind == "restore" and self.step != "before"
 
 
 class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -79,6 +86,10 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Why `keep` could not be applied after the last backup."""
     access: str = ""
     """`VolumeBackup.access` at the start of the last job. Empty if that was under older rules."""
+    has_gone_back: bool = False
+    """Whether an earlier backup than the newest was restored, and none has been made since."""
+    failed_for_release: bool = False
+    """Whether only backups before releases have had the `problem`. They are not repeated."""
 
     def was_read_with(self, settings: VolumeBackup) -> bool:
         """Check whether the last job had the address and the credentials of these settings."""
@@ -133,5 +144,5 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 def restoring(records: Iterable[BackupRecord]) -> dict[str, str]:
     """The volumes that are being restored, and where."""
     return {
-        record.volume: record.job.node for record in records if record.job is not None and record.job.kind == "restore"
+        record.volume: record.job.node for record in records if record.job is not None and record.job.holds_replicas
     }

@@ -116,6 +116,9 @@ NEWER: dict[str, Rules] = {
     **needing(Rules.RELEASES_WAIT_FOR_BACKUPS, "PutStack.backup_within_s", "PutService.backup_within_s"),
     **needing(Rules.RELEASES_WAIT_FOR_BACKUPS, "StartBackupJob.release", "StartBackupJob.skips_before"),
     **needing(Rules.VERSIONS_ARE_ADMITTED, "ServicePlan.admits", "Leaver.stays_for", "Departure.stays_for"),
+    **needing(Rules.RESTORES_HAVE_STEPS, "StartBackupJob.follows_restore", "Snapshot.follows_restore"),
+    **needing(Rules.RESTORES_HAVE_STEPS, "Snapshot.no_copy_reason", "Snapshot.follows_repair"),
+    "DecideReleaseBackups.fails_release": Rules.BACKUPS_CAN_BE_REQUIRED,
 }
 """Maps `Class` or `Class.field` to the version of the rules that it needs. It lists the commands that are newer than
 rules 1, and the newer fields of commands and specs. A field with its default value needs no newer rules. A command
@@ -891,7 +894,8 @@ class StartBackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True,
     release: int = 0
     """The release that waits for this backup."""
     skips_before: bool = False
-    """No replica runs, so the data is at rest, and `before` could not run."""
+    """No replica runs, so `before` could not run. Or it would overwrite a dump that has just been restored."""
+    follows_restore: bool = False
 
 
 class DecideReleaseBackups(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="decide-release-backups"):
@@ -909,6 +913,8 @@ class DecideReleaseBackups(msgspec.Struct, frozen=True, kw_only=True, array_like
     starts: tuple[StartBackupJob, ...] = ()
     is_over: bool = False
     problem: str = ""
+    fails_release: bool = False
+    """With `is_over`: a required backup is missing, so the services keep waiting for the next deployment."""
 
 
 class RestoreVolume(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-volume"):

@@ -11,6 +11,7 @@ BackupJobKind = Literal["backup", "check", "list", "restore"]
 replace the data of the volume, whose replicas wait for that."""
 EMPTY = "empty"
 """The value of `Snapshot.history` for all backups that contain no files."""
+CANCELLED = "it was cancelled"
 IN_TRIAL = "this cluster was restored as a trial, and makes no backups"
 
 
@@ -34,6 +35,17 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The release before which it was made."""
     is_unsaved: bool = False
     """Whether a Redis server could not be made to save before the backup, so that its latest keys may be missing."""
+    no_copy_reason: str = ""
+    """Why no local copy could be made, so that the services were paused during the upload."""
+    follows_repair: bool = False
+    """Whether the repository had lost data, which earlier backups may lack."""
+    follows_restore: bool = False
+    """Whether it was only made because a restore had gone back to an earlier backup."""
+
+    @property
+    def is_extra(self) -> bool:
+        """Whether it does not count for `keep`."""
+        return bool(self.release) or self.follows_restore
 
 
 class AnonymousPath(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

@@ -14,7 +14,7 @@ from ..values.records import Outcome, Refused
 from ..values.releases import ReleaseBackup
 from ..values.volume_backups import IN_TRIAL
 from .backed_up import backed_up
-from .restores import check_rests, end_restore
+from .restores import check_rests, continue_restore, end_restore
 
 
 def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) -> Outcome:
@@ -39,7 +39,13 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
     else:
         engine = nodes.engine_of(nodes.known(command.node).number)
     prepares = tables.rules >= Rules.BACKUPS_HAVE_STEPS and command.kind == "backup" and bool(known[name].before)
-    job = BackupJob(id=change.index, kind=command.kind, engine=engine, release=command.release)
+    job = BackupJob(
+        id=change.index,
+        kind=command.kind,
+        engine=engine,
+        release=command.release,
+        follows_restore=command.follows_restore,
+    )
     if prepares:
         job = msgspec.structs.replace(job, step="copy" if command.skips_before else "before")
     tables.backups[name] = msgspec.structs.replace(record, handled_ms=command.handled_ms or record.handled_ms, job=job)
@@ -79,6 +85,8 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
     job, problem = record.job, command.problem
     tables.backup_key = tables.backup_key or command.ssh_key
     has_steps, was_problem = tables.rules >= Rules.BACKUPS_HAVE_STEPS, record.problem
+    if job.kind == "restore" and job.step == "before" and not problem:
+        return continue_restore(tables, change, record, job, command)
     if job.step == "before" and not problem:
         # With a new ID, it takes its place in the queue of the repository.
         copy = msgspec.structs.replace(job, id=change.index, step="copy")
@@ -101,10 +109,11 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
     elif job.release and job.is_cancelled:
         pass  # The release has its own warning, and the repository may be well.
     elif job.kind == "backup" or problem:
-        record = msgspec.structs.replace(record, problem=problem)
+        record = _with_problem(record, job, problem, tables.rules)
     if job.kind == "backup" and not problem:
-        cleanup_problem = record.cleanup_problem if job.release else command.cleanup_problem  # It deletes nothing.
-        record = msgspec.structs.replace(record, empty=command.empty, cleanup_problem=cleanup_problem)
+        record = msgspec.structs.replace(record, empty=command.empty, has_gone_back=False)
+        if not (job.release or job.follows_restore):  # These delete nothing.
+            record = msgspec.structs.replace(record, cleanup_problem=command.cleanup_problem)
     tables.backups[command.volume] = msgspec.structs.replace(record, job=None, ended_ms=command.now_ms)
     is_repeated = has_steps and job.kind == "list" and problem == was_problem
     if problem and not is_repeated:
@@ -114,6 +123,13 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
         change.emit("volume-backup", volume=command.volume)
     tell_engines(tables, change, job.engine)
     return Outcome(services=True)
+
+
+def _with_problem(record: BackupRecord, job: BackupJob, problem: str, rules: int) -> BackupRecord:
+    """Record a job's problem, or that it had none. An ordinary backup that has failed before is still repeated."""
+    has_ordinary_failed = bool(record.problem) and not record.failed_for_release
+    is_of_release = bool(problem and job.release) and not has_ordinary_failed and rules >= Rules.RESTORES_HAVE_STEPS
+    return msgspec.structs.replace(record, problem=problem, failed_for_release=is_of_release)
 
 
 def _describe_result(job: BackupJob, command: EndBackupJob) -> ReleaseBackup:

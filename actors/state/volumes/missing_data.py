@@ -101,8 +101,8 @@ def _follow_data(tables: ClusterTables, change: Change, record: BackupRecord) ->
     is_gone = not is_directory(name) and name not in volumes.found.get(engine, (name,))
     if job is not None and job.kind == "restore":
         if is_gone and job.engine == engine and not record.is_missing:
-            # The restore will create the volume, which must not stay if it fails.
-            volumes.moving.leftovers[engine, name] = Leftover(id=job.id, engine=engine, volume=name, is_kept=True)
+            if job.holds_replicas:  # The restore will create the volume, which must not stay if it fails.
+                volumes.moving.leftovers[engine, name] = Leftover(id=job.id, engine=engine, volume=name, is_kept=True)
             _keep(tables, change, replace(record, is_missing=True))
     elif place not in (engine, None) or (record.is_missing and not record.may_have_backups):
         _keep(tables, change, record.with_other_data())  # It has moved, or there is nothing to wait for.

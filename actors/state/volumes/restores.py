@@ -1,7 +1,8 @@
 """Replaces a volume's data with a backup.
 
-Its replicas are stopped first, and none starts before this has succeeded or failed. Engines replace data only once all
-of the backup has arrived, so after a failure, replicas continue with what they had.
+Its replicas are stopped once the engine has found the backup, and none starts before the restore has succeeded or
+failed. Engines replace data only once all of the backup has arrived, so after a failure, replicas continue with what
+they had.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from ..tables.volume_places import places_changed, tasks_with
 from ..values.changes import Change
 from ..values.commands import EndBackupJob, RestoreVolume
 from ..values.records import Outcome, Refused
-from ..values.volume_backups import Snapshot
+from ..values.volume_backups import CANCELLED, Snapshot
 from .anonymous_data import bring_empty_volumes
 from .backed_up import backed_up
 from .commands import other_copy_refusal
@@ -32,8 +33,9 @@ if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
 
 
-def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume) -> Outcome:
-    """Begin to restore a volume. The job starts as soon as no replica uses it any more."""
+def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume, *, is_found: bool = False) -> Outcome:
+    """Begin to restore a volume. If that would stop replicas, the engine first has to find the backup, unless it
+    `is_found`. The data is replaced as soon as no replica uses it any more."""
     nodes, volumes, name = tables.nodes, tables.volumes, command.volume
     record = tables.backups.get(name)
     snapshot = None if record is None else record.find(command.snapshot)
@@ -53,7 +55,7 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
     ends_backup = tables.rules >= Rules.BACKUPS_HAVE_STEPS and record.job is not None and record.job.kind == "backup"
     if record.job is not None and nodes.is_reachable(record.job.engine) and not ends_backup:
         check_rests(record)
-    if record.job is None or record.job.kind != "restore":
+    if record.job is None or not record.job.holds_replicas:
         volumes.moving.check_rests(name)
     node = command.node or _node_with_data(tables, name)
     engine = nodes.engine_of(nodes.known(node).number)
@@ -67,12 +69,6 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
     volumes.moving.check_deleted(engine, name, node)
     if record.job is not None:
         _discard(tables, record.job, name)
-    # What a move has left there may be the newest data, and stays if this fails. So does whatever a restored
-    # cluster finds.
-    is_gone = record.is_missing and engine == record.seen_on and not is_directory(name)
-    is_new = (engine not in volumes.copies(name) or is_gone) and not volumes.is_lost(name)
-    if is_new and not volumes.moving.has_leftover(engine, name):
-        volumes.moving.leftovers[engine, name] = Leftover(id=change.index, engine=engine, volume=name, is_kept=True)
     job = BackupJob(
         id=change.index,
         kind="restore",
@@ -82,14 +78,46 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
         is_automatic=command.is_automatic,
         accepts_loss=command.accepts_loss,
     )
+    is_in_use = bool(tasks_with(tables, name).desired().on(nodes.ready))
+    if is_in_use and not is_found and tables.rules >= Rules.RESTORES_HAVE_STEPS:
+        finding = msgspec.structs.replace(job, step="before")
+        _keep(tables, change, msgspec.structs.replace(record, job=finding, restore_problem=""), engine)
+        return Outcome(services=True)
+    # What a move has left there may be the newest data, and stays if this fails. So does whatever a restored
+    # cluster finds.
+    is_gone = record.is_missing and engine == record.seen_on and not is_directory(name)
+    is_new = (engine not in volumes.copies(name) or is_gone) and not volumes.is_lost(name)
+    if is_new and not volumes.moving.has_leftover(engine, name):
+        volumes.moving.leftovers[engine, name] = Leftover(id=change.index, engine=engine, volume=name, is_kept=True)
     _keep(tables, change, msgspec.structs.replace(record, job=job, restore_problem=""), engine)
     tables.stop_or_lose(change, tasks_with(tables, name).desired())
     return Outcome(services=True)
 
 
+def continue_restore(
+    tables: ClusterTables, change: Change, record: BackupRecord, job: BackupJob, command: EndBackupJob
+) -> Outcome:
+    """Stop the replicas for a restore whose backup was found, unless something has got in its way meanwhile."""
+    problem = CANCELLED
+    if not job.is_cancelled:
+        tables.backups[record.volume] = msgspec.structs.replace(record, job=None)
+        restore = RestoreVolume(
+            volume=record.volume,
+            snapshot=job.snapshot,
+            node=job.node,
+            is_automatic=job.is_automatic,
+            accepts_loss=job.accepts_loss,
+        )
+        try:
+            return restore_volume(tables, change, restore, is_found=True)
+        except Refused as refusal:
+            problem = refusal.outcome.reason
+    return end_restore(tables, change, record, job, msgspec.structs.replace(command, problem=problem))
+
+
 def check_rests(record: BackupRecord) -> None:
-    """Raise Refused if a backup or restore is under way. Jobs that list or check backups can be abandoned instead."""
-    if record.job is not None and record.job.kind in ("backup", "restore"):
+    """Raise Refused if a backup or restore is under way. Jobs that nobody has asked for can be abandoned instead."""
+    if record.job is not None and record.job.kind in ("backup", "restore") and not record.job.follows_restore:
         what = f"a {record.job.kind} of {record.volume} is under way"
         cancel = f"`raftyard volume {record.job.kind} {record.volume} --cancel`"
         raise Refused("busy", f"{what}; try again when it has ended, or end it with {cancel}")
@@ -156,6 +184,8 @@ def end_restore(
         if not job.is_automatic:
             mark_undone_jobs(tables, (name,), age_ms)
         record = msgspec.structs.replace(record, restored=restored, restored_ms=command.now_ms, repeated_jobs=jobs)
+        if tables.rules >= Rules.RESTORES_HAVE_STEPS:
+            record = msgspec.structs.replace(record, has_gone_back=restored != record.newest)
         standbys.begin_again(tables, change, name)
         change.emit("volume-restored", volume=name, name=node)
     _keep(tables, change, msgspec.structs.replace(record, job=None, ended_ms=command.now_ms), job.engine)

@@ -78,3 +78,10 @@ def test_a_command_needs_one_service_to_run_in() -> None:
     with pytest.raises(InvalidCall, match="db and other mount this volume"):
         db(("db", "other"), backup=BACKUP | {"before": "true"})
     assert db(("db", "other"), backup=BACKUP | {"before": "true", "service": "db"}).backups
+
+
+def test_a_required_backup_leaves_the_released_field_a_boolean() -> None:
+    [backup] = db(backup=BACKUP | {"before_release": "required"}).backups
+    assert (backup.before_release, backup.required_for_release) == (True, True)
+    with pytest.raises(InvalidCall, match="true, false or required"):
+        db(backup=BACKUP | {"before_release": "always"})

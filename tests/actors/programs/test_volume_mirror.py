@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from raftyard.actors.programs.mirror.large_files import BLOCK, LARGE
+from raftyard.actors.programs.mirror.local_copy import read_listing
 from raftyard.actors.programs.mirror.receiver import NoRoom, Receiver
 from raftyard.actors.programs.mirror.records import SIZE
 from raftyard.actors.programs.mirror.sender import Sender
@@ -261,3 +262,14 @@ def test_a_large_file_may_become_shorter_while_it_is_sent(pair: Pair) -> None:
     pair.during_round(lambda: os.truncate(large, LARGE))
     os.truncate(large, 8 * LARGE)
     pair.round()
+
+
+def test_the_change_times_of_a_released_backup_are_read(tmp_path, monkeypatch) -> None:
+    """This is how `restic ls --json` shows a backup that was made from a local copy."""
+    (tmp_path / "listing").write_text(
+        '{"paths":["/data"],"tags":["raftyard","copied"],"struct_type":"snapshot"}\n'
+        '{"type":"file","path":"/data/a/b","size":3,"mtime":"1970-01-01T01:00:01.5+01:00",'
+        '"atime":"1970-01-01T00:00:02.000000007Z","ctime":"1970-01-01T00:00:09Z","struct_type":"node"}\n'
+    )
+    monkeypatch.chdir(tmp_path)
+    assert [*read_listing("/data")] == [(("./a/b", 3, 1_500_000_000), 2_000_000_007)]

@@ -32,6 +32,14 @@ def end(loop, **told):
     return loop.do(c.EndBackupJob(volume="shop_data", id=job.id, now_ms=3_000, **told))
 
 
+def restore(loop, **options):
+    """Ask for a restore, and let the engine find its backup."""
+    outcome = loop.do(c.RestoreVolume(volume="shop_data", **options))
+    if outcome.ok and loop.state.volumes.backups()["shop_data"].job.step == "before":
+        assert end(loop).ok
+    return outcome
+
+
 def found_again(loop):
     """The cluster continues on a new host."""
     keep_one_host(loop.state, ())
@@ -47,7 +55,7 @@ def waits(loop):
 @pytest.mark.slow
 def test_replicas_wait_for_the_end_of_a_restore():
     loop = with_backups()
-    assert loop.do(c.RestoreVolume(volume="shop_data", node="n2")).ok
+    assert restore(loop, node="n2").ok
     assert loop.state.volumes.backups()["shop_data"].job.snapshot == NEW.id
     assert waits(loop) == "its volume shop_data is being restored on n2"
     assert not loop.do(c.MoveVolume(name="shop_data", node="n1")).ok
@@ -64,7 +72,7 @@ def test_replicas_wait_for_the_end_of_a_restore():
 @pytest.mark.slow
 def test_after_a_failed_restore_replicas_return_to_their_data():
     loop = with_backups()
-    assert loop.do(c.RestoreVolume(volume="shop_data", node="n2", snapshot="4bb")).ok
+    assert restore(loop, node="n2", snapshot="4bb").ok
     assert end(loop, problem="wrong password").ok
     assert waits(loop) is None
     assert nodes(loop) == ["n0"]
@@ -88,7 +96,7 @@ def moved_to_a_lost_host():
 def test_a_restore_never_deletes_what_a_move_has_left(node, problem):
     """It may be the newest data."""
     loop = moved_to_a_lost_host()
-    assert loop.do(c.RestoreVolume(volume="shop_data", node=node)).ok
+    assert restore(loop, node=node).ok
     assert end(loop, problem=problem).ok
     run(loop)
     assert [one for one in leftovers(loop) if not one.is_kept] == []
@@ -116,15 +124,15 @@ def test_a_late_report_does_not_delete_what_is_being_restored():
     [(node, task)] = loop.tasks("shop_db").values()
     for state in (TaskState.STARTING, TaskState.RUNNING):
         loop.do(c.ReportTasks(node=node, incarnation=1, updates=report_updates([(task, state)])))
-        loop.do(c.RestoreVolume(volume="shop_data", node="n2"))
+        restore(loop, node="n2")
     assert [(one.engine, one.is_kept) for one in leftovers(loop)] == [("c", True)]
 
 
 def test_a_refused_restore_changes_nothing():
     loop = with_backups()
-    assert loop.do(c.RestoreVolume(volume="shop_data", node="n2")).ok
+    assert restore(loop, node="n2").ok
     loop.status("n2", "down")
-    assert loop.do(c.RestoreVolume(volume="shop_data", node="n2")).code == "unreachable"
+    assert restore(loop, node="n2").code == "unreachable"
     assert [one.is_kept for one in leftovers(loop)] == [True]
 
 
@@ -134,15 +142,15 @@ def test_the_advised_restore_avoids_a_node_with_an_old_copy():
     loop.status("n0", "down")
     run(loop)
     advised = loop.state.volumes.data_problem("shop_db").restore_to
-    assert loop.do(c.RestoreVolume(volume="shop_data", node="n1")).code == "other-copy"
-    assert loop.do(c.RestoreVolume(volume="shop_data", node=advised)).ok
+    assert restore(loop, node="n1").code == "other-copy"
+    assert restore(loop, node=advised).ok
 
 
 def test_nothing_is_restored_where_an_old_copy_is_being_deleted():
     loop = with_backups()
-    assert loop.do(c.RestoreVolume(volume="shop_data", node="n2")).ok
+    assert restore(loop, node="n2").ok
     assert end(loop, problem="the disk is full").ok
-    assert loop.do(c.RestoreVolume(volume="shop_data", node="n2")).code == "removing"
+    assert restore(loop, node="n2").code == "removing"
     loop.status("n0", "down")
     assert loop.state.volumes.target_after_loss("shop_data") == "n1"
 
@@ -162,7 +170,7 @@ def test_a_restored_cluster_does_not_start_services_without_their_data():
     assert waits(loop) == "its volume shop_data is on a host that has left"
     assert loop.do(c.StartBackupJob(volume="shop_data", kind="list", node="n0")).ok
     assert end(loop, snapshots=(OLD, NEW)).ok
-    assert loop.do(c.RestoreVolume(volume="shop_data", node="n0")).ok
+    assert restore(loop, node="n0").ok
     assert end(loop).ok
     assert waits(loop) is None
 
@@ -201,7 +209,7 @@ class BackupStorm(VolumeStorm, AllBackedUp):
         for record in tuple(self.state.volumes.backups().values()):
             # Engines begin to restore once no replica uses the volume.
             is_ready = record.job is not None and (
-                record.job.kind != "restore" or self.state.volumes.can_restore(record.volume)
+                not record.job.holds_replicas or self.state.volumes.can_restore(record.volume)
             )
             if is_ready and self.rng.random() < 0.7:
                 id, problem = record.job.id, self.rng.choice(["", "", "broken"])

@@ -19,3 +19,12 @@ def test_one_release_keeps_its_backup_and_the_next_still_waits_for_its_own():
     assert state.list_kept_snapshots("shop_data") == ("00000001", "00000002")
     assert state.waits_for("shop_web") == ()
     state.check()
+
+
+def test_a_release_whose_required_backup_has_failed_keeps_waiting():
+    """This was stored with rules 20, after a restore that went back."""
+    state = restore("recorded_required_backup.base64")
+    record = state.volumes.backups()["shop_data"]
+    assert (record.failed_for_release, record.newest.follows_restore) == (True, True)
+    assert (state.backup_waits, state.find_halt("shop_web").kind) == ({}, "no-backup")
+    state.check()

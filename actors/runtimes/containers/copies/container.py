@@ -16,9 +16,8 @@ from typing import Any
 
 import msgspec
 
-from ...mirror_program import SOURCE
+from ...mirror_program import SOURCE, pack_sources
 from ...oom_scores import protection
-from ..attached_program import pack_sources
 from ..client.api import EngineApi, refusing
 from ..helper_containers import ensure_image, machine_program
 from ..logs.last_line import read_last_line

@@ -54,9 +54,17 @@ _COMPARED = 100
 
 class Images:
     """Implements `RuntimeImages`. `file` stores which images this installation has pulled. Others are never removed.
-    `list_disks` returns the engine's disks."""
+    `list_disks` returns the engine's disks, and `list_kept_paths` the volumes that a replica keeps from an earlier
+    image."""
 
-    def __init__(self, api: EngineApi, file: Path, list_disks: Callable[[], Iterable[Disk]] = tuple) -> None:
+    def __init__(
+        self,
+        api: EngineApi,
+        file: Path,
+        list_disks: Callable[[], Iterable[Disk]] = tuple,
+        list_kept_paths: Callable[[DesiredReplica], Iterable[str]] = lambda _: (),
+    ) -> None:
+        self._list_kept_paths = list_kept_paths
         self._api = api
         self._list_disks = list_disks
         self._records = ImageRecords(file)
@@ -82,7 +90,7 @@ class Images:
             check_login(client, login)
 
     def list_volumes(self, wanted: DesiredReplica, image: str) -> tuple[str, ...]:
-        mounts = anonymous_mounts(wanted, self.volumes(image))
+        mounts = anonymous_mounts(wanted, [*self.volumes(image), *self._list_kept_paths(wanted)])
         return tuple([mount.target for mount in mounts if mount not in wanted.spec.volumes])
 
     def read_command(self, image: str) -> tuple[str, ...]:

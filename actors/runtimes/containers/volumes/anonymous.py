@@ -13,6 +13,8 @@ from collections.abc import Iterable, Mapping
 import msgspec
 
 from ....state.specs.containers import Mount
+from ....state.specs.databases.backups import is_unmounted_data
+from ....state.specs.databases.files import is_database_server
 from ...interface import DesiredReplica, SlotData
 from ...resource_names import name_of_slot_volume, slot_volume_name
 from ..client.api import EngineApi, EngineFailure
@@ -46,7 +48,7 @@ class SlotVolumes:
         """The replica with the volumes of its slot instead of anonymous ones."""
         if wanted.spec.mode == "cron":
             return wanted  # Each run starts afresh.
-        found = anonymous_mounts(wanted, declared)
+        found = anonymous_mounts(wanted, [*declared, *self.list_kept_paths(wanted)])
         if not found:
             return wanted
         named: list[Mount] = []
@@ -60,6 +62,19 @@ class SlotVolumes:
         others = [mount for mount in wanted.spec.volumes if mount not in found]
         spec = msgspec.structs.replace(wanted.spec, volumes=(*others, *named))
         return msgspec.structs.replace(wanted, spec=spec)
+
+    def list_kept_paths(self, wanted: DesiredReplica) -> list[str]:
+        """List where a database has had its files in an anonymous volume. It keeps that even if its next image declares
+        none, as with Redis 8. Other programs do not, because their volume may contain old code."""
+        if not is_database_server(wanted.spec):
+            return []
+        paths = [path for found in find_predecessors(self._api, wanted) for path in found.anonymous_volumes]
+        for volume in self.list_own():
+            slot, labels = slot_of(volume), volume["Labels"]
+            assert isinstance(labels, Mapping)
+            if (slot.cluster, slot.service, slot.number) == (wanted.key.cluster, wanted.service, wanted.number):
+                paths.append(labels[SLOT_LABEL])
+        return [path for path in sorted(paths) if is_unmounted_data(wanted.spec, path)]
 
     def _labels(self, wanted: DesiredReplica, mount: Mount) -> dict[str, str]:
         return {

@@ -8,8 +8,8 @@ from __future__ import annotations
 import atexit
 import secrets
 import signal
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -24,7 +24,7 @@ from ..commands.pauses import ContainerPauses
 from ..commands.signals import send_to_exec
 from ..helper_containers import HelperContainers, machine_program
 from ..labels import LABEL
-from .restic_container import DATA, ResticCommand, body_for
+from .restic_container import DATA, SOURCE, ResticCommand, body_for
 
 _BACKUP = f"{LABEL}backup-of"
 """The label of backup containers. Its value is the ID of their installation."""
@@ -57,19 +57,22 @@ class VolumeBackups:
             return None
         if task.kind == "backup":
             self._save_redis(task)
-        users = [row["Id"] for row in _users(self._api, task.volume)]
-        if task.kind == "restore" and users:
+        if task.kind == "restore" and _users(self._api, task.volume):
             raise EngineConflict(f"a container still uses {task.volume}")
-        paused = users if task.kind == "backup" and task.settings.pause else []
         clear = partial(self.clear)
         atexit.register(clear)  # A server that is stopped does not wait for backups.
         try:
-            body = body_for(task, {_PAUSED: " ".join(paused)}, is_remote=self._api.is_remote)
-            with self._helpers.start(body) as id:
-                place = _HelperPlace(self._api, self.pauses, id, task, paused, self._make_room)
-                return jobs.carry_out(task, place, self._folder)
+            return jobs.carry_out(task, partial(self._open_place, task), self._folder)
         finally:
             atexit.unregister(clear)
+
+    @contextmanager
+    def _open_place(self, task: BackupTask, has_copy: bool) -> Iterator[_HelperPlace]:
+        pauses = task.kind == "backup" and task.settings.pause
+        users = [row["Id"] for row in _users(self._api, task.volume)] if pauses else []
+        body = body_for(task, {_PAUSED: " ".join(users)}, is_remote=self._api.is_remote, has_copy=has_copy)
+        with self._helpers.start(body) as id:
+            yield _HelperPlace(self._api, self.pauses, id, task, users, self._make_room, SOURCE if has_copy else DATA)
 
     def are_empty(self, volumes: Sequence[str]) -> bool:
         """Check whether volumes contain nothing but directories."""
@@ -129,7 +132,9 @@ class _HelperPlace:
         task: BackupTask,
         users: list[str],
         make_room: Callable[[str, int], bool],
+        source: str,
     ) -> None:
+        self.source = source
         self._api, self._pauses, self._container, self._task, self._users = api, pauses, container, task, users
         self._make_room = make_room
 

@@ -19,6 +19,8 @@ from ..commands.background import BackgroundCommand
 from ..helper_containers import machine_program
 
 DATA = "/data"
+SOURCE = "/source"
+"""Where the volume is if DATA is its local copy."""
 REPOSITORY = "/raftyard"
 _CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL", "MKNOD", "SETFCAP")
 _PATH = "/opt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
@@ -30,13 +32,14 @@ _CERTIFICATES = ("SSL_CERT_FILE", "SSL_CERT_DIR", "RESTIC_CACERT")
 _STOP_S = 3.0
 
 
-def body_for(task: BackupTask, labels: Mapping[str, str], *, is_remote: bool) -> dict[str, Any]:
-    """A container that waits for commands. `is_remote`: the engine is on another machine, whose files are unknown."""
+def body_for(task: BackupTask, labels: Mapping[str, str], *, is_remote: bool, has_copy: bool) -> dict[str, Any]:
+    """A container that waits for commands. `is_remote`: the engine is on another machine, whose files are unknown.
+    `has_copy`: DATA is an anonymous volume for a local copy, which is removed with the container."""
     to = task.settings.to
     is_folder = to.startswith("/")
     # The cache can be large, so it is not in memory.
     variables = environment(task, REPOSITORY if is_folder else to) | {"PATH": _PATH, "RESTIC_CACHE_DIR": "/var/cache"}
-    variables |= {"HOME": "/root", "PRIVATE": "/run", "TMPDIR": "/var/cache"}
+    variables |= {"HOME": "/root", "PRIVATE": "/run", "SCRATCH": "/var/cache", "TMPDIR": "/var/cache"}
     binds = [f"{to}:{REPOSITORY}"] if is_folder else _for_network(task, variables, is_remote=is_remote)
     restic = None if is_remote else shutil.which("restic")
     if restic is not None and not Path(restic).resolve().is_relative_to("/usr"):
@@ -44,14 +47,14 @@ def body_for(task: BackupTask, labels: Mapping[str, str], *, is_remote: bool) ->
     if task.kind in ("backup", "restore"):
         # Without `nocopy`, an empty volume would get the owner and mode of the image's directory.
         options = ["ro" if task.kind == "backup" else "rw", *(() if is_directory(task.volume) else ("nocopy",))]
-        binds.append(f"{task.volume}:{DATA}:{','.join(options)}")
+        binds.append(f"{task.volume}:{SOURCE if has_copy else DATA}:{','.join(options)}")
     variables["PYTHON"] = PYTHON if is_remote else os.path.realpath(sys.executable)
-    if task.kind == "restore" and not is_remote and not sys.base_prefix.startswith("/usr"):
+    if task.kind in ("backup", "restore") and not is_remote and not sys.base_prefix.startswith("/usr"):
         binds.append(f"{sys.base_prefix}:{sys.base_prefix}:ro")
     command = ("sleep", f"{2 * TRANSFER.total_s:.0f}")
     body = machine_program(command, labels=labels, binds=binds, capabilities=_CAPABILITIES, network="host")
     body["Env"] = [f"{name}={value}" for name, value in variables.items()]
-    body["Volumes"] = {"/var/cache": {}}
+    body["Volumes"] = {"/var/cache": {}, DATA: {}} if has_copy else {"/var/cache": {}}
     body["HostConfig"]["Tmpfs"] = {"/run": "exec", "/root": "mode=700"}
     return body
 

@@ -8,12 +8,12 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from ..backups import RedisServer
+from ..backups import RedisServer, VolumeBackup
 from ..containers import Mount
 from ..directories import contains, normalized
 from ..service import ServiceSpec
-from ..volumes import is_among, name_of
-from .files import find_database_files
+from ..volumes import is_among, is_mounted, name_of, written_mounts
+from .files import find_database_files, is_database_server
 from .images import REDIS, find_database
 
 REDIS_PORT = "6379"
@@ -32,13 +32,33 @@ def find_data_mount(spec: ServiceSpec, anonymous: Sequence[str] = ()) -> Mount |
     return None if files is None else mounts[normalized(files.mount.target)]
 
 
+def is_unmounted_data(spec: ServiceSpec, path: str) -> bool:
+    """Check whether a volume at this path would have the files of a database, for which the spec mounts nothing."""
+    if not is_database_server(spec) or is_mounted(spec, path):
+        return False
+    mount = find_data_mount(spec, [path])
+    return mount is not None and normalized(mount.target) == normalized(path)
+
+
 def holds_database(source: str, specs: Iterable[ServiceSpec]) -> bool:
-    """Check whether one of these services keeps a database in the volume or directory with this `source`."""
+    """Check whether one of these services keeps a database in the volume or directory with this `source`. If we do not
+    recognise a server's directory, it may be in any of its mounts."""
     for spec in specs:
-        mount = find_data_mount(spec)
-        if mount is not None and contains(source, mount.source):
+        if (mount := find_data_mount(spec)) is not None:
+            mounts: Sequence[Mount] = (mount,)
+        else:
+            mounts = written_mounts(spec) if is_database_server(spec) else ()
+        if any(contains(source, mount.source) for mount in mounts):
             return True
     return False
+
+
+def list_unpaused_databases(specs: Sequence[ServiceSpec]) -> list[VolumeBackup]:
+    """List the backups of a stack that copy a database while it writes. One that has a `before` command is taken to
+    be dumped."""
+    not_dumped = [spec for spec in specs if not any(backup.before for backup in spec.backups)]
+    unpaused = [backup for spec in specs for backup in spec.backups if not (backup.pause or backup.before)]
+    return [backup for backup in unpaused if holds_database(backup.volume, not_dumped)]
 
 
 def find_redis_to_save(name: str, spec: ServiceSpec, stack: str, volume: str) -> RedisServer | None:

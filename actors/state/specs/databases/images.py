@@ -45,7 +45,7 @@ _DATABASES = (
     REDIS,
     Database(
         images="mongo",
-        other_images="mongodb mongodb-community-server",
+        other_images="mongodb mongodb-community-server percona-server-mongodb",
         programs="mongod",
         directories="/data/db /bitnami/mongodb/data",
         settings="--dbpath",

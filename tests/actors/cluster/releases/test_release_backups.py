@@ -1,4 +1,4 @@
-"""A release waits for a backup of the data that it may change, but never fails because of it."""
+"""A release waits for a backup of the data that it may change, and only fails because of it if its user insists."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -8,6 +8,7 @@ from copied_shop import copied_shop
 from database_hosts import BACKUP, DatabaseHosts
 from engine_yard import EngineYard
 
+from raftyard.actors.leader.volumes import backups
 from raftyard.actors.messages import Author
 from raftyard.actors.requests import (
     BackUpVolume,
@@ -153,7 +154,9 @@ def test_a_backup_or_its_dump_is_cancelled_after_its_time(shop: Shop, slow: str)
     verdict = shop.finish()
     assert verdict["state"] == "succeeded"
     [warning] = [problem for problem in verdict["problems"] if problem["kind"] == "release-backup-failed"]
-    assert warning["reason"] == "The backup failed: it did not end within 10 s."
+    assert warning["reason"].startswith(
+        "The backup failed: it did not end within 10 s. With `before_release: required`"
+    )
     shown = shop.ask(DescribeVolumeBackups(volume="shop_data"))
     assert (shown["under_way"], shown["problem"], shown["results"]) == ("", "", [])
 
@@ -173,6 +176,20 @@ def test_a_release_continues_at_once_if_its_backup_fails(shop: Shop) -> None:
     shop.deploy(web={"image": "web:2"})
     shop.until(lambda: "web:2" in shop.images(), 3)
     assert shop.finish()["backups"][0]["problem"] == "connection refused"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("had_failed", [False, True])
+def test_only_an_ordinary_backup_is_repeated_after_a_failure(shop: Shop, had_failed: bool, monkeypatch) -> None:
+    """Its pause has no limit."""
+    monkeypatch.setattr(backups, "AGAIN_MS", 20_000)
+    shop.engine.volumes.repositories.problem = "connection refused"
+    if had_failed:
+        shop.back_up()
+    shop.release(web={"image": "web:2"})
+    shop.engine.volumes.repositories.problem = ""
+    shop.run(25)
+    assert len(shop.backups()) == had_failed
 
 
 @pytest.mark.parametrize("is_rollback", [True, False])
@@ -300,3 +317,83 @@ def test_undoing_a_second_failure_names_the_backup_from_before_the_first(shop: S
     assert shop.finish()["state"] == "failed"
     plan = shop.ask(DescribeStackRollback(stack="shop", undo=deployed["log_index"]))
     assert [backup["release"] for backup in plan["undoing_backups"]] == [2]
+
+
+# -- required backups
+
+REQUIRED = {"backup": {"before_release": "required"}}
+MIGRATION = REQUIRED | {"migrate": job("migrate:2"), "web": {"image": "web:2"}}
+NEW = ["db:1", "static:1", "web:2"]
+
+
+def fail_backup(shop: Shop, **changed: Any) -> Any:
+    """Deploy while the repository is unreachable, and check that nothing starts."""
+    shop.engine.volumes.repositories.problem = "connection refused"
+    starts = len(shop.engine.starts)
+    verdict = shop.release(**changed)
+    shop.run(5)
+    assert (verdict["state"], len(shop.engine.starts), shop.images()) == ("failed", starts, OLD)
+    return verdict
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "changed",
+    [
+        MIGRATION,
+        REQUIRED | {"db": {"image": "db:2"}},
+        REQUIRED | {"worker": {"image": "worker:1", "depends_on": ["db"]}},
+        REQUIRED | {"static": {"pre_start": [{"command": "migrate"}]}},
+    ],
+    ids=["job", "owner", "new service", "step"],
+)
+def test_without_a_required_backup_a_release_and_its_retry_fail(shop: Shop, changed: Any) -> None:
+    for _ in range(2):
+        verdict = fail_backup(shop, **changed)
+        assert "waits for the backup before the release, which has failed" in verdict["message"]
+        [warning] = [problem for problem in verdict["problems"] if problem["kind"] == "release-backup-failed"]
+        assert warning["sentence"] == "Release 2 cannot begin without a backup of shop_data."
+        assert (warning["reason"], verdict.get("undoing_backups")) == ("The backup failed: connection refused.", None)
+    assert shop.ask(DescribeReleases(stack="shop"))["results"][0]["outcome"] == "failed"
+    assert "version-held" in [problem["kind"] for problem in shop.ask(DescribeHealth())["problems"]]
+
+    shop.engine.volumes.repositories.problem = ""
+    verdict = shop.release(**changed)
+
+    assert (verdict["state"], verdict["backups"][0]["state"]) == ("succeeded", "made")
+    assert shop.ask(DescribeReleases(stack="shop"))["results"][0]["outcome"] == "worked"
+
+
+@pytest.mark.slow
+def test_another_change_a_restart_of_the_server_or_a_crash_does_not_start_it(shop: Shop) -> None:
+    outcomes = {service["name"]: service["outcome"] for service in fail_backup(shop, **MIGRATION)["services"]}
+    assert outcomes["shop_web"] == "still runs release 1"
+    fail_backup(shop, **MIGRATION, static={"environment": ["A=1"]})
+    shop.kill_program()
+    shop.start_program()
+    shop.engine.kill(shop.system.now_ns, count=3)
+    shop.run(20)
+    assert shop.images() == OLD
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["rollback", "no backup", "not required"])
+def test_there_are_ways_out_without_the_required_backup(shop: Shop, way: str) -> None:
+    fail_backup(shop, **MIGRATION)
+    if way == "rollback":
+        shop.ask(RollBackStack(stack="shop"))
+    elif way == "no backup":
+        shop.deploy(0, **MIGRATION)
+    else:
+        shop.deploy(**MIGRATION | {"backup": {}})
+    assert shop.finish()["state"] == "succeeded"
+    assert shop.images() == (OLD if way == "rollback" else NEW)
+
+
+@pytest.mark.slow
+def test_a_required_backup_may_pause_for_longer_but_has_its_time_limit(shop: Shop) -> None:
+    shop.slow_down(seconds=20)
+    shop.deploy(10, **MIGRATION | {"backup": {"before_release": "required", "pause": True}})
+    shop.run(8)
+    assert "paused-for-backup" in [problem["kind"] for problem in shop.ask(DescribeHealth())["problems"]]
+    assert (shop.finish()["state"], shop.images()) == ("failed", OLD)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from protected_volumes import Protected
 
-from raftyard.actors.requests import DescribePlan, RestoreVolume, UseVolume
+from raftyard.actors.requests import ChangeStack, DescribePlan, RestoreVolume, UseVolume
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 
 pytestmark = pytest.mark.slow
@@ -75,3 +75,14 @@ def test_an_empty_anonymous_volume_also_follows_back_to_the_former_data() -> Non
         yard.run(20)
         yard.ask(UseVolume(volume="shop_data", node="node_1"))
         yard.until(lambda: "node_1" in yard.where(), 10)
+
+
+def test_the_status_names_the_mount_for_a_volume_that_a_new_image_does_not_declare() -> None:
+    with Protected() as yard:
+        for engine in yard.engines.values():
+            engine.images.with_volumes, engine.images.volume_path = ("old",), "/uploads"
+        left = ["The data of shop_db in /uploads is left behind: its new image no longer declares a volume there."]
+        for image, mounts, problems in (("old", [], []), ("new", [], left), ("new", ["/uploads"], [])):
+            yard.ask(ChangeStack(stack="shop", body={"services": {"db": {"image": image, "volumes": mounts}}}))
+            yard.run(3)
+            assert yard.problems() == problems

@@ -9,15 +9,17 @@ import pytest
 from protected_volumes import Protected
 
 from raftyard.actors.errors import InvalidRequest, NotPermitted
+from raftyard.actors.frontdoor.services import backup_settings
 from raftyard.actors.messages import Author
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeService, DescribeStackDocument
-from raftyard.actors.state.specs.databases.backups import find_redis_to_save, holds_database
+from raftyard.actors.state.specs.databases.backups import find_redis_to_save, holds_database, is_unmounted_data
 
 CI = Author(name="ci", stacks=("shop",))
 KEYS = {"password": "secret", "environment": {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key"}}
 NO_KEYS = {"password": "", "environment": {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}}
 PGDATA = "/var/lib/postgresql/data"
+DUMPS = {"source": "dumps", "target": "/dumps"}
 
 
 def shop(target: str = PGDATA, others: Any = None, **backup: Any) -> dict[str, Any]:
@@ -39,7 +41,9 @@ def stored(yard: Protected) -> Any:
     [
         ({"image": "postgres:17", "volumes": [{"source": "data", "target": PGDATA}]}, "data", True),
         ({"image": "postgres:17", "standbys": 2, "volumes": [{"source": "data", "target": PGDATA}]}, "data", True),
-        ({"image": "postgres:17", "volumes": [{"source": "dumps", "target": "/dumps"}]}, "dumps", False),
+        ({"image": "postgres", "volumes": [{"source": "data", "target": PGDATA}, DUMPS]}, "dumps", False),
+        ({"image": "postgres", "command": ["pg_dump"], "volumes": [DUMPS]}, "dumps", False),
+        ({"image": "lscr.io/linuxserver/mariadb", "volumes": [{"source": "data", "target": "/config"}]}, "data", True),
         ({"image": "shop-db", "volumes": [{"source": "data", "target": PGDATA, "shared": True}]}, "data", True),
         ({"image": "redis", "volumes": [{"source": "d{{.Task.Slot}}", "target": "/data"}]}, "d{{.Task.Slot}}", True),
         ({"image": "mysql", "volumes": [{"type": "bind", "source": "/s/db", "target": "/var/lib/mysql"}]}, "/s", True),
@@ -69,7 +73,7 @@ def test_redis_saves_first_unless_it_logs_every_write(command: list[str], server
 @pytest.mark.slow
 def test_a_database_is_paused_unless_its_user_opts_out_which_gets_a_warning() -> None:
     with Protected() as yard:
-        deploy(yard, shop("/dumps"))
+        deploy(yard, shop(others={"db": {"image": "own", "volumes": ["data:/dumps"]}}))
         assert "pause" not in stored(yard)
         deploy(yard, shop(), by=CI)
         assert stored(yard)["pause"]
@@ -79,6 +83,25 @@ def test_a_database_is_paused_unless_its_user_opts_out_which_gets_a_warning() ->
         assert "backup-not-paused" in [note["kind"] for note in notes] and "pause" not in stored(yard)
         with pytest.raises(NotPermitted):
             deploy(yard, shop(), by=CI)
+
+
+@pytest.mark.slow
+def test_the_status_warns_of_a_database_without_a_pause_or_a_dump(monkeypatch: pytest.MonkeyPatch) -> None:
+    def list_advice() -> list[str]:
+        problems = yard.ask(DescribeHealth())["problems"]
+        return [one["reason"].partition(". ")[2] for one in problems if one["kind"] == "backup-not-paused"]
+
+    with Protected() as yard:
+        with monkeypatch.context() as older_version:
+            older_version.setattr(backup_settings, "holds_database", lambda *_: False)
+            deploy(yard, shop())
+        assert list_advice() == ["Deploy it again, which turns the pause on."]
+        deploy(yard, shop())
+        assert list_advice() == []
+        deploy(yard, shop(pause=False))
+        assert list_advice() == ["Remove `pause: false`."]
+        deploy(yard, shop(pause=False, before="pg_dump"))
+        assert list_advice() == []
 
 
 @pytest.mark.slow
@@ -134,3 +157,17 @@ def test_an_empty_backup_is_a_problem_until_one_has_files() -> None:
         volume.history = "1"
         yard.back_up()
         assert yard.problems() == []
+
+
+@pytest.mark.parametrize(
+    ("spec", "path", "is_kept"),
+    [
+        ({"image": "redis:8"}, "/data", True),
+        ({"image": "postgres:18"}, PGDATA, True),
+        ({"image": "postgres:18", "volumes": [{"source": "data", "target": "/var/lib/postgresql"}]}, PGDATA, False),
+        ({"image": "mongo"}, "/data/configdb", False),
+        ({"image": "wordpress"}, "/var/www/html", False),
+    ],
+)
+def test_only_the_unmounted_data_of_a_database_outlasts_its_image(spec: Any, path: str, is_kept: bool) -> None:
+    assert is_unmounted_data(read_spec(spec), path) == is_kept

@@ -94,8 +94,10 @@ def test_a_service_continues_with_the_backup_that_a_user_has_chosen() -> None:
         yard.run(2)
         first = yard.back_up()
         yard.run(5)
+        yard.repositories.takes_s["restore"] = 2
         yard.ask(RestoreVolume(volume="shop_data", snapshot=first["id"][:6]))
-        assert "restored on node_1" in yard.ask(DescribeService(service="shop_db"))["waiting"]["summary"]
+        waiting = yard.until(lambda: yard.ask(DescribeService(service="shop_db")).get("waiting"), 5)
+        assert "restored on node_1" in waiting["summary"]
         yard.until(lambda: yard.where() == ["node_1"], 20)
         assert yard.backups()["restore_problem"] == ""
 
