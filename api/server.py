@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from waitress.server import TcpWSGIServer  # type: ignore[import-untyped]
 
 from raftyard.actors.portable.sockets import allow_quick_restart, open_file_limit
+from raftyard.actors.real_time import monotonic
 
 from .errors import Conflict, PortInUse
 from .listening.connection import Channel, with_streams
@@ -135,12 +136,12 @@ class Server:
         if release is not None and self._open_channels():
             release()
             deadline = self._wait_for_answers(RELEASED_S)
-        self._end(max(0.0, deadline - time.monotonic()))
+        self._end(max(0.0, deadline - monotonic()))
 
     def _wait_for_answers(self, within_s: float) -> float:
         """Wait up to `within_s` seconds for all connections to close. Returns the deadline of this wait."""
-        deadline = time.monotonic() + within_s
-        while self._open_channels() and time.monotonic() < deadline:
+        deadline = monotonic() + within_s
+        while self._open_channels() and monotonic() < deadline:
             time.sleep(POLL_INTERVAL_S)
         return deadline
 

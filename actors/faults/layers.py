@@ -43,6 +43,11 @@ class Layers:
         with self._lock:
             return [key for key, faults in self._faults.items() if faults and (among is None or key in among)]
 
+    def list_numbers(self) -> dict[Any, list[int]]:
+        """List the numbers of the faults of each link or member."""
+        with self._lock:
+            return {key: list(faults) for key, faults in self._faults.items()}
+
     def forget(self) -> None:
         """Drop all faults without undoing them."""
         with self._lock:

@@ -19,7 +19,8 @@ from ..errors import InvalidRequest, NoLeader, TimedOut, Unavailable
 from ..faults.amounts import ns_of, share_of
 from ..faults.fault import Fault
 from ..faults.layers import Layers
-from ..faults.targets import GROUPS, Links, Pair, Targets
+from ..faults.selection import Selection
+from ..faults.targets import GROUPS, Links, Pair, Targets, faults_by_node
 from ..member.disk import Decay, LosePower, SetDiskFaults
 from ..messages import (
     CutLink,
@@ -86,11 +87,16 @@ class GroupFaults(GroupCalls, ABC):
 
     def restore(self, source: Links = "all", target: str | None = None) -> None:
         """Restore links, written as for `cut`, whoever cut them."""
-        self._end_faults(self._cuts, self._select_links(source, target))
+        lasting = faults_by_node(self._cuts.list_numbers())
+        if target is None:
+            pairs = self._targets.pairs_to_mend(source, lasting)
+        else:
+            pairs = _links_between(*[self._targets.nodes_to_mend(end, lasting) for end in (source, target)])
+        self._end_faults(self._cuts, pairs)
 
     def isolate(self, member: Members | None, *, for_: Time | None = None) -> Fault:
         """Cut all links of members. Raises NoLeader for None, which `leader` returns if there is no leader."""
-        pairs = self._links_around(self._select_members(member, "be isolated"))
+        pairs = self._targets.links_around(self._select_members(member, "be isolated"))
         return self._begin("isolate", self._cuts, pairs, {}, for_)
 
     def partition(self, groups: str | list[list[str]], *, for_: Time | None = None) -> Fault:
@@ -116,7 +122,8 @@ class GroupFaults(GroupCalls, ABC):
 
     def heal(self, target: Members = "all") -> None:
         """Remove all faults from the links of these members."""
-        pairs = self._links_around(self._targets.nodes_of(target))
+        lasting = faults_by_node(self._cuts.list_numbers(), self._worse_links.list_numbers())
+        pairs = self._targets.links_around(self._targets.nodes_to_mend(target, lasting))
         self._end_faults(self._cuts, pairs)
         self._end_faults(self._worse_links, self._worse_links.affected(pairs))
 
@@ -126,11 +133,7 @@ class GroupFaults(GroupCalls, ABC):
     def _select_links(self, source: Links, target: str | None) -> list[Pair]:
         if target is None:
             return self._targets.pairs_of(source)
-        sources, targets = self._targets.nodes_of(source), self._targets.nodes_of(target)
-        return [(sender, other) for sender in sources for other in targets if sender != other]
-
-    def _links_around(self, members: list[str]) -> list[Pair]:
-        return self._targets.pairs_of(members) if members else []
+        return _links_between(self._targets.nodes_of(source), self._targets.nodes_of(target))
 
     def _set_cut(self, pair: Pair, fault: dict[str, Any] | None) -> Promise:
         return self._order_link(pair, RestoreLink() if fault is None else CutLink())
@@ -160,7 +163,7 @@ class GroupFaults(GroupCalls, ABC):
 
     def restart(self, target: Members) -> None:
         """Start members that are down. Running ones crash first."""
-        members = self._select_own(target, "restart")
+        members = self._select_own(target, "restart", self._down, self._paused)
         self._take_down(members, None)
         self._end_faults(self._down, members)
 
@@ -170,7 +173,7 @@ class GroupFaults(GroupCalls, ABC):
 
     def resume(self, target: Members) -> None:
         """Resume paused members."""
-        self._end_faults(self._paused, self._select_own(target, "resume"))
+        self._end_faults(self._paused, self._select_own(target, "resume", self._paused))
 
     def wipe(self, target: Members, *, within: Time = "30s") -> None:
         """Replace members with empty ones, one after the other, like `replace`."""
@@ -247,8 +250,12 @@ class GroupFaults(GroupCalls, ABC):
         assert self._usual_disk is not None
         self.system.send(disk_actor(self.name, member), SetDiskFaults(faults=replace(self._usual_disk, **fault or {})))
 
-    def _select_own(self, target: Members | None, verb: str) -> list[str]:
-        members = self._select_members(target, verb)
+    def _select_own(self, target: Members | None, verb: str, *ending: Layers) -> list[str]:
+        """Select members of this process. `ending` are the faults that the verb ends, if any."""
+        if ending and target is not None:
+            members = self._targets.nodes_to_mend(target, *[layers.list_numbers() for layers in ending])
+        else:
+            members = self._select_members(target, verb)
         for member in members:
             if member not in self.here:
                 raise InvalidRequest(f"{member} runs in another process", hint="apply this fault there")
@@ -303,6 +310,7 @@ class GroupFaults(GroupCalls, ABC):
 
         described = ", ".join(key if isinstance(key, str) else "->".join(key) for key in keys)
         fault = _TimedFault(lambda: self._await_answers(layers.remove(number)), f"{verb} {described}", ends_ns)
+        self._targets.remember_words(number, keys, for_)
         answers = layers.add(keys, number, settings)
         if ends_ns is not None:
             self.system.schedule(ends_ns, end_in_time)
@@ -317,6 +325,11 @@ class GroupFaults(GroupCalls, ABC):
             raise TimedOut(f"{self.name} has not confirmed the change in {ANSWER_S:g} s", hint="repeat it")
         for answer in answers:
             answer.result()
+
+
+def _links_between(sources: list[str], targets: list[str]) -> list[Pair]:
+    pairs = [(source, target) for source in sources for target in targets if source != target]
+    return Selection(pairs, [sources, targets])
 
 
 class _TimedFault(Fault):

@@ -41,7 +41,7 @@ def play_chaos(sim: Simulation, chaos: Chaos) -> None:
     clients = [_Client(sim, number, chaos.clients) for number in range(chaos.clients)]
     for client in clients:
         client.begin(end_ns)
-    number = 0
+    number, node_count = 0, len(sim.names())
     random = Random(f"chaos/{sim.seed}")
     verbs, weights = list(chaos.faults), list(chaos.faults.values())
     while any(weights) and sim.now_ns < end_ns:
@@ -58,7 +58,7 @@ def play_chaos(sim: Simulation, chaos: Chaos) -> None:
         sim.random = Random(f"chaos/{sim.seed}/{number}")
         what = encode(ChaosFault(number=number, fault=f"{verb} for {lasting_s:.3f}s"))
         sim.emit("scenario-step", step=number, verb=verb, what=what)
-        _strike(sim, verb, lasting_s)
+        _strike(sim, verb, lasting_s, node_count)
     sim.pass_until(end_ns)
     sim.emit("scenario-log", text="chaos is over: everything is healed")
     sim.settle(chaos.settle)
@@ -69,8 +69,11 @@ def _about(random: Random, time: str) -> int:
     return round(ns_of(time) * random.uniform(0.5, 1.5))
 
 
-def _strike(sim: Simulation, verb: str, for_: float) -> None:
+def _strike(sim: Simulation, verb: str, for_: float, node_count: int) -> None:
     random, names = sim.random, sim.names()
+    if verb == "remove" and len(names) < node_count:
+        sim.begin_addition()  # It makes up for an earlier removal.
+        return
     if len(names) < 2:
         return
     target = "leader" if random.random() < 0.4 and sim.view.leader in names else "one"
@@ -96,6 +99,8 @@ def _strike(sim: Simulation, verb: str, for_: float) -> None:
             sim.delay(random.uniform(0.0, 0.1), jitter=random.uniform(0.0, 0.05), for_=for_)
         case "drain":
             sim.begin_drain(target, for_=for_)
+        case "remove":
+            sim.begin_removal(target)
         case "clock":
             sim.clock(target, **_clock_fault(random), for_=for_)
         case "engine":

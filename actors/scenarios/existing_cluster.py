@@ -24,7 +24,7 @@ def check_outside(scenario: Scenario) -> None:
         for step in scenario.steps
         if (obstacle := _find_obstacle(scenario, step))
     ]
-    refused = (*_INSIDE, "lose", *(() if scenario.cluster.hosts is None else ("isolate",)))
+    refused = (*_INSIDE, "lose", "remove", *(() if scenario.cluster.hosts is None else ("isolate",)))
     if scenario.chaos is not None and (inside := [verb for verb in scenario.chaos.faults if verb in refused]):
         message = f"chaos: {', '.join(inside)} {_UNSUPPORTED}"
         wrong.append(Mistake(file=scenario.file, line=1, column=1, message=message))

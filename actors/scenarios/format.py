@@ -537,6 +537,7 @@ VERBS: dict[str, Verb] = {
 CHECKS = ("eventually", "never", "sometimes", "expect")
 """The verbs whose argument is a condition."""
 FAULTS = tuple(name for name, verb in VERBS.items() if "for" in verb.modifiers and name not in CHECKS)
+RANDOM_FAULTS = (*FAULTS, "remove")
 MODIFIERS: dict[str, Any] = {
     "at": Duration,
     "for": Duration,

@@ -30,13 +30,13 @@ from .expressions import Expression, WrongExpression
 from .format import (
     CHECKS,
     EFFECTS,
-    FAULTS,
     FOR_ALL,
     GROUPS,
     HOSTS_NEED_VIRTUAL_CLOCK,
     MAX_HOSTS,
     MAX_NODES,
     MODIFIERS,
+    RANDOM_FAULTS,
     VERBS,
     Breakage,
     Chaos,
@@ -52,7 +52,7 @@ from .format import (
 )
 from .projects import LoadedProject, load_project
 from .quantities import ns_of
-from .wording import YAML_WORDS, choice_of, shown, words_for
+from .wording import YAML_WORDS, choice_of, shown, suggest_verb, words_for
 
 SECTIONS = ("scenario", "version", "about", "seed", "clock", "cluster", "always", "steps", "chaos")
 VERSION = 1
@@ -242,13 +242,15 @@ class _Reader:
         if not isinstance(faults, dict):
             faults = {}
         for verb in faults:
-            if verb not in FAULTS:
+            if verb not in RANDOM_FAULTS:
                 self._wrong(
                     ("chaos", "faults", verb),
-                    f"no random fault {verb!r}{nearest(verb, FAULTS)}",
+                    f"no random fault {verb!r}{nearest(verb, RANDOM_FAULTS)}",
                     key=True,
                 )
             self._needs(verb, ("chaos", "faults", verb), key=True)
+            if verb == "remove" and "hosts" in self.simulated:
+                self._wrong(("chaos", "faults", verb), "random removals need `nodes` in place of `hosts`", key=True)
         if _is_no_time(said.get("for")):
             self._wrong(("chaos", "for"), "the duration is 0, so nothing happens; use more than 0s, or omit chaos")
         if _is_no_time(said.get("every")):
@@ -276,10 +278,9 @@ class _Reader:
         if not isinstance(value, dict):
             self._wrong(path, "a step is a mapping: one verb and its modifiers, such as `- isolate: leader`")
             return None
-        known = (*VERBS, *MODIFIERS)
         for key in value:
-            if key not in known:
-                self._wrong((*path, key), f"unknown word {key!r}{nearest(key, known)}", key=True)
+            if key not in VERBS and key not in MODIFIERS:
+                self._wrong((*path, key), f"unknown word {key!r}; {suggest_verb(str(key))}", key=True)
         verbs = [key for key in value if key in VERBS]
         if len(verbs) != 1:
             if verbs or all(key in MODIFIERS for key in value):

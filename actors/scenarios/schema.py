@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from .checkers import CHECKERS
-from .format import EFFECTS, FAULTS, FOR_ALL, MODIFIERS, VERBS, Chaos, ClusterShape
+from .format import EFFECTS, FOR_ALL, MODIFIERS, RANDOM_FAULTS, VERBS, Chaos, ClusterShape
 
 _TEMPLATE = "#/$defs/{name}"
 
@@ -53,7 +53,7 @@ def _add_rules(components: dict[str, Any]) -> None:
         components[name]["anyOf"] = [
             {"required": [field], "properties": {field: {"not": {"type": "null"}}}} for field in fields
         ]
-    components["Chaos"]["properties"]["faults"]["propertyNames"] = {"enum": list(FAULTS)}
+    components["Chaos"]["properties"]["faults"]["propertyNames"] = {"enum": list(RANDOM_FAULTS)}
 
 
 def _step(name: str, argument: dict[str, Any], modifiers: dict[str, dict[str, Any]]) -> dict[str, Any]:

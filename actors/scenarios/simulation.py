@@ -46,7 +46,7 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
         """See Stage.end. With the property `converges`, the cluster has to settle first."""
         if self.watch.is_watching("converges"):
             self.finish_timed_faults()
-            self._early_checks.end_all_lasting()  # Settling ends the faults, so its time does not count.
+            self._early_checks.end_faults()  # Settling ends the faults, so its time does not count.
             self.settle()
             if self.is_live:  # Verdicts would only add real seconds of monitoring.
                 self._open_changes.forget()

@@ -6,7 +6,7 @@ from __future__ import annotations
 import sys
 import warnings
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from heapq import heappop, heappush
 from types import FrameType, TracebackType
@@ -21,7 +21,7 @@ from ..messages import ORCHESTRATOR, cluster_actor
 from ..orchestrator import start_orchestrator
 from ..requests import DescribeCluster, DescribeConnections, DescribeSettings, ListClusters
 from ..rollouts.changes import Connection
-from ..system import ActorError, Event, Promise, System
+from ..system import ActorError, Event, Promise, System, Virtual
 from .checkers.early_checks import EarlyChecks
 from .checkers.one_machine import DataStaysOnItsHost
 from .checkers.open_changes import OpenChanges
@@ -140,7 +140,7 @@ class Stage(Targets):
                 has_hosts=has_hosts,
                 shuffle_seed=shuffle_seed,
                 epoch_ns=epoch_ns,
-                one_clock=one_clock,
+                one_clock=False if one_clock is False else None,
             )
         self.system = self.environment.system
         self.hosts = self.system if isinstance(self.system, SimulatedHosts) else None
@@ -172,12 +172,15 @@ class Stage(Targets):
             lambda: self.now_ns,
             self._warn_unless_failed,
             has_hosts=has_hosts or bool(getattr(door, "hosts", ())),
+            is_live=self.is_live,
             election_ns=ns_of(shape.raft.election_max),
         )
         # A live Yard is a running program, not a test.
         self._early_checks.is_enabled = not (self.is_live and environment is not None)
         self._faults: list[Fault] = []
         """On an existing cluster: all faults that were started."""
+        if one_clock and isinstance(self.system, Virtual):
+            self.system.begin_one_clock()  # Last, because an error above would leave the clocks replaced.
 
     # -- life
 
@@ -252,8 +255,10 @@ class Stage(Targets):
         self._check_at_end()
 
     def _check_at_end(self) -> None:
-        self._open_changes.let_settle()
-        self._early_checks.end_all_lasting()
+        last_step_ns = self.now_ns
+        has_waited = self._open_changes.let_settle()
+        # Merely asking whether changes are complete takes time, too, but gives conditions nothing to watch.
+        self._early_checks.end_all_lasting(self.now_ns if has_waited else last_step_ns)
         self.watch.end()
         self.check()
 
@@ -322,6 +327,19 @@ class Stage(Targets):
         """Call `action` after `delay_ns`, in the cluster to which verbs currently apply."""
         self._count += 1
         heappush(self._agenda, (self.now_ns + delay_ns, self._count, self._here(action)))
+        if isinstance(self.system, Virtual) and self.system.one_clock:
+            self.system.schedule(self.now_ns + delay_ns + 1, partial(self._catch_up, self.system))
+
+    def _catch_up(self, system: Virtual) -> None:
+        """Carry out actions that are overdue. On one clock, time also passes while the program sleeps, outside of all
+        verbs. Actions may wait, so they need a thread."""
+
+        def act() -> None:
+            with suppress(ScenarioFailed):  # The next verb raises it.
+                self.wait(0)
+
+        if self._agenda and self._agenda[0][0] < self.now_ns:
+            system.start_thread(act)
 
     def prepare_fault(self) -> None:
         """Called by the verbs of faults before they change anything."""
@@ -338,7 +356,7 @@ class Stage(Targets):
     ) -> Fault:
         """Start a fault of these nodes or links with `begin`. With `for_`, it ends by itself. `is_awaited` says that
         the verb will wait for its effect."""
-        has_begun = False
+        has_begun, of = False, list(of)
 
         def undone() -> None:
             undo()

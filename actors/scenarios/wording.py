@@ -1,4 +1,4 @@
-"""Describes invalid values for users, and determines which of several types a value was meant to be."""
+"""Describes invalid values and words for users, and determines which of several types a value was meant to be."""
 
 from __future__ import annotations
 
@@ -7,9 +7,33 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 import msgspec
 
+from ..errors import nearest_word
 from ..parsing.wrong_types import JSON_WORDS, either
+from .format import MODIFIERS, VERBS
 
 YAML_WORDS = {**JSON_WORDS, dict: "a mapping", type(None): "nothing"}
+_OTHER_WORDS = {
+    "wait": ("sleep",),
+    "crash": ("kill", "fail", "down"),
+    "restart": ("recover", "revive"),
+    "expect": ("assert", "check", "verify", "ensure"),
+    "eventually": ("await", "until", "wait_for", "wait_until"),
+    "update": ("service", "services", "create", "create_service"),
+    "isolate": ("disconnect",),
+    "heal": ("reconnect", "connect", "repair"),
+    "partition": ("split",),
+    "pause": ("freeze", "suspend"),
+    "resume": ("unpause", "unfreeze"),
+    "delay": ("latency", "lag"),
+    "loss": ("drop",),
+    "log": ("print", "echo"),
+    "within": ("timeout",),
+    "for": ("duration",),
+}
+"""What other tools call our verbs and modifiers. A similar spelling would not find these."""
+_MEANT = {other: word for word, others in _OTHER_WORDS.items() for other in others}
+_MIN_SIMILARITY = 0.7
+"""Among so many words, lower values find one for almost anything."""
 
 
 def choice_of(value: Any, kinds: tuple[Any, ...]) -> Any:
@@ -82,3 +106,14 @@ def words_for(kind: Any) -> str:
     if origin is list:
         return "a list of lists" if get_origin(inner[0]) is list else "a list"
     return YAML_WORDS.get(origin, "something else")
+
+
+def suggest_verb(word: str) -> str:
+    """Return the end of the message about a word in a step that is neither a verb nor a modifier."""
+    word = word.lower()
+    if word == "always":
+        return "`always` is a section of the file; as a step, write `never` with the opposite condition"
+    if word in ("stop", "start"):
+        return f"did you mean {'crash' if word == 'stop' else 'restart'!r} for nodes, or '{word}_service'?"
+    meant = _MEANT.get(word) or nearest_word(word, (*VERBS, *MODIFIERS), _MIN_SIMILARITY)
+    return f"did you mean {meant!r}?" if meant else f"known are {', '.join((*VERBS, *MODIFIERS))}"

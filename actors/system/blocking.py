@@ -11,8 +11,9 @@ import logging
 from collections.abc import Callable
 from queue import Empty, SimpleQueue
 from threading import Thread
-from time import monotonic
 from typing import Any
+
+from ..real_time import monotonic
 
 _logger = logging.getLogger("raftyard")
 

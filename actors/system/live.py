@@ -9,9 +9,10 @@ from heapq import heapify, heappop, heappush
 from queue import Empty, SimpleQueue
 from random import SystemRandom
 from threading import TIMEOUT_MAX, Condition, Event, Lock, RLock, Thread, get_ident
-from time import monotonic, monotonic_ns, sleep, time_ns
+from time import sleep, time_ns
 from typing import TYPE_CHECKING, Any
 
+from ..real_time import monotonic, monotonic_ns
 from ..units import NS_PER_S
 from .blocking import PROBE_NS, BlockedThreads
 from .cell import Cell, Control, Item, State

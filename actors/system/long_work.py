@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from threading import Lock
-from time import monotonic
 
+from ..real_time import monotonic
 from .cell import Cell
 from .context import Timer
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Sequence
-from time import monotonic_ns, sleep
+from time import sleep
 
+from ..real_time import monotonic_ns
 from .stack import Stack
 
 POLL_NS = 1_000_000

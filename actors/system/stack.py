@@ -13,9 +13,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Lock, Thread, local
-from time import monotonic, process_time
+from time import process_time
 from types import FrameType
 
+from ..real_time import monotonic
 from .errors import Interrupted
 
 MAX_IDLE_S = 3.0

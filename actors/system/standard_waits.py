@@ -10,18 +10,20 @@ import queue
 import sys
 import threading
 import time
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Any, NamedTuple
 
+from ..real_time import find_real, monotonic
 from .forked import tell_if_forked
 from .one_clock.callers import find_caller
 from .promise import Promise
 from .stack import current_stack
 from .waits import Awaited, Waits
 
-_real_wait, _real_sleep, _real_clock = threading.Condition.wait, time.sleep, time.monotonic
+_real_wait, _real_sleep = threading.Condition.wait, time.sleep
+_real_clock: Callable[[], float] = find_real(time, "monotonic")
 
 
 class Replacement(NamedTuple):
@@ -80,6 +82,19 @@ def stop_simulating(waits: Waits) -> None:
                 setattr(owner, name, real)
 
 
+@contextmanager
+def real_library() -> Iterator[None]:
+    """Undo all replacements within this block."""
+    undone = [entry for entry in _open.replaced if getattr(entry.owner, entry.name, None) is entry.simulated]
+    for owner, name, real, _ in reversed(undone):
+        setattr(owner, name, real)
+    try:
+        yield
+    finally:
+        for owner, name, _, simulated in undone:
+            setattr(owner, name, simulated)
+
+
 def list_own_systems() -> list[Waits]:
     """Return the open systems to which this thread belongs, oldest first."""
     return [w for w, threads in _open.threads.items() if w.is_on_stack or threading.current_thread() in threads]
@@ -88,7 +103,7 @@ def list_own_systems() -> list[Waits]:
 def find_simulation() -> Waits | None:
     """Return the system in which this thread can wait. Our own actors and observers cannot."""
     systems = list_own_systems()
-    if not systems or any(waits.is_inside and not waits.is_on_stack for waits in systems):
+    if not systems or not all(waits.can_wait for waits in systems):
         return None
     return systems[-1]
 
@@ -97,9 +112,16 @@ def find_program(frame: FrameType) -> Waits | None:
     """Return the system whose program makes a call from this frame, even if it has started no actor yet."""
     if not _open.threads or find_caller(frame) is None:
         return None
+    if (waits := _find_handler_on_one_clock()) is not None:
+        return waits
     if list_own_systems():
         return find_simulation()
     return next((waits for waits in _open.threads if waits.test == threading.get_ident() and not waits.is_inside), None)
+
+
+def _find_handler_on_one_clock() -> Waits | None:
+    """Return the system with one clock in which the caller runs, but cannot wait, as in a subclass of `Actor`."""
+    return next((waits for waits in _open.threads if waits.system.one_clock and not waits.can_wait), None)
 
 
 def wait_for_notification(condition: Any, timeout_s: float | None, waits: Waits, awaited: Awaited) -> bool:
@@ -159,11 +181,13 @@ class _Sleep:
         waits = find_simulation()
         if waits is None or not seconds >= 0:
             _real_sleep(seconds)
+            if not takes_real_time and (blocked := _find_handler_on_one_clock()) is not None:
+                blocked.note_real_sleep(seconds)
             return
-        end_s = _real_clock() + seconds
+        end_s = monotonic() + seconds
         waits.wait(Promise(), seconds, Awaited.SLEEP)
         if takes_real_time and not waits.is_on_stack:
-            _real_sleep(max(0.0, end_s - _real_clock()))
+            _real_sleep(max(0.0, end_s - monotonic()))
 
 
 simulated_sleep = _Sleep()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from hashlib import sha256
@@ -21,8 +21,10 @@ from .cell import Cell, Control, Item, State
 from .context import Context, Timer
 from .errors import BLOCKING, AskInHandler, AskTimeout, Deadlock, Interrupted
 from .one_clock.replacements import replace_standard_library
+from .one_clock.threads import start_simulated
 from .plain_actors import PlainHost
 from .promise import Promise
+from .stack import ThreadStack, current_stack
 from .standard_waits import simulate_waits, stop_simulating
 from .system import Scheduled, System
 from .waits import Awaited, Waits
@@ -112,8 +114,9 @@ class Virtual(System):
     decodes every message that is a msgspec.Struct before it is handled. With `raise_crashes`, an unexpected crash is
     raised to the caller of `run`, after supervision has handled it. The wall clock starts at `epoch_ns` after 1970.
 
-    With `one_clock`, the timers, threads, clocks, dates and random numbers of a Pykka program follow virtual time and
-    the seed. Otherwise they are real, which causes a warning unless it is False.
+    With `one_clock`, the timers, threads, clocks, dates and random numbers of the program follow virtual time and
+    the seed, until the system is closed. Otherwise they are real, and a Pykka program gets a warning
+    unless `one_clock` is False.
     """
 
     wrong_context = WrongVirtualContext
@@ -153,6 +156,13 @@ class Virtual(System):
         self._can_inline = shuffle_seed is None and not codec_check
         self._waits = None
         self._older_threads = threading.enumerate()
+        if one_clock:
+            self.begin_one_clock()
+
+    def begin_one_clock(self) -> None:
+        """From now on, behave as with `one_clock=True`. This is for owners of a system that have to start first."""
+        self.one_clock = True
+        simulate_waits(self._open_waits())
 
     # -- time
 
@@ -169,6 +179,9 @@ class Virtual(System):
     def run(self, for_s: float | None = None, *, until_ns: int | None = None) -> None:
         """Run for `for_s` seconds of virtual time, or until a certain time."""
         end = self._end_of_run(for_s, until_ns)
+        if self.takes_turns:
+            self._wait_in_turn(lambda: False, end, ())
+            return
         self._enter("run()")
         try:
             # Simulated hosts run each instant separately, which must not keep a polling actor's pauses short.
@@ -187,12 +200,27 @@ class Virtual(System):
         happen within `within_s`."""
         end = self.clock_ns + round(within_s * 1e9)
         if self._waits is not None:
+            if self.takes_turns:
+                return self._wait_in_turn(predicate, end, (self,))
             self._waits.polling.hurry()
         while not predicate():
             if not self._step(end):
                 self.clock_ns = max(self.clock_ns, end)
                 return predicate()
         return True
+
+    @property
+    def takes_turns(self) -> bool:
+        """Whether the caller is a thread of the program on one clock. Somebody else runs the system while it waits."""
+        return self._waits is not None and self._waits.is_on_stack and isinstance(current_stack(), ThreadStack)
+
+    def start_thread(self, run: Callable[[], None]) -> None:
+        """Call a function in a thread that takes turns, like a program's threads on one clock."""
+        start_simulated(threading.Thread(target=run, name="raftyard-timer"), self._open_waits(), find_pool=None)
+
+    def _wait_in_turn(self, predicate: Callable[[], bool], end_ns: int, observed: Sequence[Virtual]) -> bool:
+        assert self._waits is not None
+        return self._waits.wait_until(predicate, max(0, end_ns - self.clock_ns), observed)
 
     def step(self) -> bool:
         """Handle the next item, whenever it is due. Returns False if there is none."""
@@ -208,7 +236,8 @@ class Virtual(System):
     # -- for code outside of actors
 
     def capture_pykka(self) -> AbstractContextManager[None]:
-        """See System.capture_pykka. With `one_clock`, this thread follows virtual time until the system is closed."""
+        """See System.capture_pykka. With `one_clock`, this thread follows virtual time, like the one that has created
+        the system."""
         if not self._is_closed:
             waits = self._open_waits()
             if self.one_clock:
@@ -364,10 +393,6 @@ class Virtual(System):
         if self._waits is not None:
             self._waits.end_driving()
 
-    def _prepare(self, cell: Cell) -> None:
-        if self.one_clock and issubclass(cell.cls, PlainHost):
-            self._open_waits()  # The class may read a clock in `__init__`.
-
     def _launched(self, cell: Cell) -> None:
         if not isinstance(cell.actor, PlainHost):
             return
@@ -517,6 +542,8 @@ class Virtual(System):
             self._digest.mark(cell, item, self.clock_ns)
         if self._trace is not None:
             self._trace_item(cell, item)
+        if self._waits is not None:
+            self._waits.note_handler(cell)
         before = cell.handled
         self._handle(cell, item)
         cell.context.origin = cell.name
@@ -556,7 +583,9 @@ class Virtual(System):
     def _take_turn_now(self, name: str) -> None:
         """Handle the actor's first message immediately, if called from outside of handlers. The turn that stays queued
         for it is harmless."""
-        if not self._is_running and (cell := self._cells.get(name)) is not None:
+        if self.takes_turns:
+            self.run(0.0)
+        elif not self._is_running and (cell := self._cells.get(name)) is not None:
             self._enter("crash()")
             try:
                 self._take_turn(cell)

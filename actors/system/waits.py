@@ -26,7 +26,7 @@ from .errors import Deadlock, Interrupted, OnPurpose
 from .messages import Restart
 from .one_clock.callers import is_debugged
 from .one_clock.notices import Notices
-from .one_clock.polling import CALL_NS, CHECK_NS, Polling
+from .one_clock.polling import CALL_NS, CHECK_NS, FREE_ROUNDS_ON_ONE_CLOCK, Polling
 from .one_clock.watchdog import Watchdog
 from .other_threads import OtherThreads, sleep_briefly
 from .promise import Promise
@@ -88,7 +88,7 @@ class _Runner:
 
 
 class Waits:
-    """The part of a `Virtual` that only exists once it has an ordinary Pykka actor."""
+    """The part of a `Virtual` that only exists once it has an ordinary Pykka actor, or one clock."""
 
     def __init__(self, system: Virtual, older_threads: Sequence[Thread]) -> None:
         self.system = system
@@ -102,6 +102,8 @@ class Waits:
         self._driving = Lock()
         self._releasing = RLock()  # A thread must not begin a wait while it is being released.
         self._started_threads = self._lateness_ns = 0
+        self._handling: Cell | None = None  # the cell whose handler began last
+        self._readings = 0  # how often that handler has read a clock
         self.test = get_ident()
         self.runs = 0
         """How often anybody has run the system."""
@@ -134,6 +136,11 @@ class Waits:
     def is_inside(self) -> bool:
         """Whether the caller is running inside the system."""
         return self._driver == get_ident() or self.is_on_stack
+
+    @property
+    def can_wait(self) -> bool:
+        """Whether the caller is outside of the system, or on a stack. Other handlers, and observers, cannot wait."""
+        return self._driver != get_ident() or self.is_on_stack
 
     @property
     def is_held_up(self) -> bool:
@@ -176,6 +183,10 @@ class Waits:
         message = cell.mailbox[0][0]
         self.polling.begin_handler(message.visits if type(message) is FromPykka else {})
         self.system._handle_next(cell)
+
+    def note_handler(self, cell: Cell) -> None:
+        """A handler of this cell begins."""
+        self._handling, self._readings = cell, 0
 
     def _run(self, runner: _Runner, work: Callable[[], object] | None) -> None:
         try:
@@ -233,6 +244,30 @@ class Waits:
             self._warn_if_polling_took(timeout_s)
         return is_resolved
 
+    def wait_until(self, predicate: Callable[[], bool], timeout_ns: int, systems: Sequence[Virtual]) -> bool:
+        """On a stack: wait while somebody else runs these systems, until `predicate` is true after a message."""
+        promise: Promise[None] = Promise()
+
+        def check(*_: object) -> None:
+            try:
+                if not promise.kept and predicate():
+                    promise.keep()
+            except Exception as error:  # It is meant for the caller, not for whoever runs the system.
+                promise.fail(error)
+
+        if predicate():
+            return True
+        for system in systems:
+            system.observers.append(check)
+        try:
+            self.wait(promise, timeout_ns / 1e9, Awaited.SLEEP)
+        finally:
+            for system in systems:
+                system.observers.remove(check)
+        if promise.error is not None:
+            raise promise.error
+        return promise.kept or predicate()
+
     def _warn_if_polling_took(self, timeout_s: float) -> None:
         """Warn if a polling loop has used up the time of a wait. Timeouts of events, queues and threads raise no error
         of ours whose message could explain this."""
@@ -241,14 +276,28 @@ class Waits:
 
     def count_check(self) -> None:
         """Count a check of a clock, a queue or the like, which may be a round of a polling loop."""
-        self.polling.count_round(CHECK_NS, self._pause_loop)
+        if self.can_wait:
+            self.polling.count_round(CHECK_NS, self._pause_loop)
 
     def read_clock_ns(self) -> int:
         """Return the time on the caller's clock."""
-        self.count_check()
-        runner = self._by_stack.get(current_stack())
-        clock = None if runner is None else self.system._wrong_clocks.get(runner.cell.name)
+        if self.can_wait:
+            self.count_check()
+            runner = self._by_stack.get(current_stack())
+            cell = None if runner is None else runner.cell
+        else:
+            cell = self._handling
+            self._readings += 1
+            if self._readings > FREE_ROUNDS_ON_ONE_CLOCK:
+                self._lateness_ns += CHECK_NS  # Otherwise, a loop that waits for a deadline would never end.
+        clock = None if cell is None else self.system._wrong_clocks.get(cell.name)
         return self._lateness_ns + (self.system.clock_ns if clock is None else clock.at(self.system.clock_ns))
+
+    def note_real_sleep(self, seconds: float) -> None:
+        """A handler that cannot wait has slept. The program's clocks show that, so that its deadlines pass."""
+        self._lateness_ns += _to_ns(seconds)
+        message = "time.sleep in a subclass of Actor blocks all actors, and takes real time; use self.context.after"
+        self.notices.warn(message, sys._getframe())
 
     def _pause_loop(self, pause_ns: int) -> None:
         self._wait(Promise(), pause_ns, Awaited.NEXT_ROUND)
@@ -377,7 +426,7 @@ class Waits:
         blocks = f"{runner.cell.name} blocks all actors {runner.stack.describe_place()}"
         if is_idle and is_at_lock(frame) and not self._has_busy_threads():
             what = f"{blocks}, because this lock or SimpleQueue is not simulated"
-            hint = "release locks before waiting, or create them within capture_pykka of a Virtual with one_clock=True"
+            hint = "release locks before waiting, or create them after a Virtual with one_clock=True"
             raise _report_deadlock(what + self.describe_waiting(), hint)
         if blockage.is_too_long():
             hint = "other actors only run while this one waits for a future, an event, a queue or time.sleep"

@@ -16,8 +16,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from heapq import heappop, heappush
 from itertools import count
-from time import monotonic
 from typing import Any, Protocol, TypeVar, cast
+
+from raftyard.actors.real_time import monotonic
 
 __all__ = ["Deadlines", "Deferred", "Passes", "is_served", "same_caller", "wait_for", "without_deferring"]
 

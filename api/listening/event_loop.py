@@ -15,10 +15,11 @@ from collections import deque
 from collections.abc import Callable
 from selectors import EVENT_READ, EVENT_WRITE, DefaultSelector
 from threading import Lock, get_ident
-from time import monotonic
 from typing import Any
 
 from waitress import wasyncore  # type: ignore[import-untyped]
+
+from raftyard.actors.real_time import monotonic
 
 CHECK_ALL_S = 1.0
 """How often the loop asks all connections which events they wait for. This is needed because waitress only marks idle

@@ -5,8 +5,9 @@ from __future__ import annotations
 import logging
 from collections import deque
 from threading import Lock, Thread
-from time import monotonic
 from typing import Protocol
+
+from raftyard.actors.real_time import monotonic
 
 log = logging.getLogger(__name__)
 

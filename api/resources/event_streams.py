@@ -11,12 +11,13 @@ the previous data, starting from its position, or learns that those events are n
 from __future__ import annotations
 
 import logging
-import time
 from collections.abc import Callable
 from threading import Event as Flag, Lock, Thread
 from typing import NamedTuple
 
 import msgspec
+
+from raftyard.actors.real_time import monotonic
 
 from ..access import CURRENT
 from ..errors import Unavailable
@@ -120,7 +121,7 @@ class Watchers:
         self,
         log_of_all: Callable[[], EventLog],
         heartbeat_s: float = HEARTBEAT_S,
-        now: Callable[[], float] = time.monotonic,
+        now: Callable[[], float] = monotonic,
         *,
         times: Callable[[], Answer],
     ) -> None:

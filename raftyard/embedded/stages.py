@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from threading import Condition, Event, RLock, Thread
+from threading import Condition, Event, RLock, Thread, local
 from typing import Any, TypeVar, cast
 
 from msgspec.structs import replace
@@ -95,7 +95,7 @@ class VirtualStage(SimulatedTime):
             ),
         )
         super().__init__(seed)
-        self.lock = self._lock
+        self.lock = _TurnLock(self._lock, self._system)
         self._speed = 0.0
 
     def _new(self) -> Virtual:
@@ -103,6 +103,15 @@ class VirtualStage(SimulatedTime):
         assert isinstance(system, Virtual)
         self.events.follow(system)
         return system
+
+    def begin_one_clock(self) -> None:
+        """See Virtual.begin_one_clock."""
+        self._system.begin_one_clock()
+
+    def refuse_in_handler(self, doing: str) -> None:
+        """See System.refuse_in_handler. The program's threads are no handlers, although they run inside the system."""
+        if not self._system.takes_turns:
+            super().refuse_in_handler(doing)
 
     def start_clusters(self, settings: OrchestratorSettings) -> None:
         """Start the cluster of the simulation. It takes nothing from this machine, so that runs are reproducible."""
@@ -149,6 +158,26 @@ class VirtualStage(SimulatedTime):
 
     def rewind(self, to_ns: int) -> None:
         raise _clock_is_taken()
+
+
+class _TurnLock:
+    """The lock of a virtual stage. Threads that take turns pass it, because they only run while the thread that runs
+    the system waits for them, and that thread may hold the lock."""
+
+    def __init__(self, lock: RLock, system: Virtual) -> None:
+        self._lock, self._system = lock, system
+        self._entered = local()
+
+    def __enter__(self) -> None:
+        # Remembered, because a thread that blocks stops taking turns.
+        is_needed = not self._system.takes_turns
+        if is_needed:
+            self._lock.acquire()
+        vars(self._entered).setdefault("acquired", []).append(is_needed)
+
+    def __exit__(self, *_: object) -> None:
+        if self._entered.acquired.pop():
+            self._lock.release()
 
 
 class TrackedChange(Change):

@@ -12,6 +12,7 @@ from operator import methodcaller
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast
 
+from raftyard.actors.faults.selection import words_of
 from raftyard.actors.rollouts.changes import ONCE, Change
 from raftyard.actors.units import s_from_ns
 from raftyard.api.calling.arguments import listed
@@ -67,6 +68,9 @@ class _Staged(Generic[_Arguments, _Result]):
 class Verbs(Client, ABC):
     """The base class with the verbs of a Yard. A verb that exists in both `Client` and `Simulation` accepts the
     arguments of both."""
+
+    _drains: dict[str, list[int]]
+    """The numbers of the drains without an end that words such as `leader` have begun, by node."""
 
     @abstractmethod
     def _open_stage(self) -> LiveStage | VirtualStage:
@@ -184,6 +188,7 @@ class Verbs(Client, ABC):
         limits: dict[str, Any] = {"max_parallel": max_parallel, "deadline": deadline, "move_volumes": move_volumes}
         if for_ is not None:
             return self._on_stage(lambda simulation: simulation.drain(names, for_=for_, within=within, **limits))
+        self._remember_drain(names)
         super().drain(names, within=within, **limits)
 
         def activate_nodes() -> None:
@@ -193,7 +198,25 @@ class Verbs(Client, ABC):
 
     def activate(self, nodes: str | Iterable[str]) -> list[NodeFacts]:
         """Let nodes accept replicas again."""
-        return super().activate(self._select_nodes(nodes))
+        names = listed(nodes)
+        if any(map(_is_group, names)):
+            names = self._on_stage(methodcaller("nodes_to_mend", names, self._drains))
+        answers = super().activate(names)
+        for name in names:
+            self._drains.pop(name, None)
+        return answers
+
+    def _remember_drain(self, names: list[str]) -> None:
+        """Let `activate` find these nodes by the words that have selected them."""
+
+        def remember(simulation: Simulation) -> None:
+            number = simulation.new_number()
+            simulation.remember_words(number, names, None)
+            for name in names:
+                self._drains.setdefault(name, []).append(number)
+
+        if words_of(names):
+            self._on_stage(remember)
 
     def label(self, labels: Mapping[str, Mapping[str, str | None]]) -> list[NodeFacts]:
         """Set labels by node. None removes a label; others are unchanged."""
@@ -210,6 +233,7 @@ class Verbs(Client, ABC):
     def _remove_node(self, change: Change, name: str) -> Done:
         answer = super()._remove_node(change, name)
         self._on_stage(methodcaller("forget", name))
+        self._drains.pop(name, None)
         return answer
 
     def transfer(self, node: str | None = None, *, within: Within = None) -> TransferView:

@@ -15,6 +15,7 @@ import msgspec
 
 from raftyard.actors.errors import InvalidRequest, NoLeader, TimedOut, Unavailable, UnknownService
 from raftyard.actors.messages.stack_bodies import StrPath
+from raftyard.actors.real_time import is_frozen
 from raftyard.actors.rollouts.changes import Change
 from raftyard.actors.system import Live, System, SystemClosed
 from raftyard.actors.units import s_from_ns
@@ -62,8 +63,8 @@ class Yard(Verbs):
     `runtime` is "simulated", "container", "process", or the list ["container", "process"]. With `data`, the cluster is
     stored in that directory, and real replicas keep running after `close`. `port` serves REST and the dashboard; 0
     selects a free one. With the virtual `clock`, time only passes while a verb waits, `seed` determines everything,
-    `shape` is the `cluster` of a scenario file, and `one_clock` makes the timers, threads and clocks of your Pykka
-    actors follow virtual time, too. Further arguments are the settings of `raftyard serve` in lower case.
+    `shape` is the `cluster` of a scenario file, and `one_clock` makes the timers, threads and clocks of your
+    program follow virtual time, too. Further arguments are the settings of `raftyard serve` in lower case.
 
     Raises TypeError and ValueError for invalid arguments, and CannotStart.
     """
@@ -99,11 +100,13 @@ class Yard(Verbs):
             sizes = {"nodes": checked.nodes, "capacity": checked.capacity}
             cluster = msgspec.convert(sizes | dict(shape or {}), ClusterShape)
             checked = msgspec.structs.replace(checked, nodes=cluster.nodes)
-            self._stage = self._virtual = VirtualStage(cluster, seed, one_clock)
+            self._stage = self._virtual = VirtualStage(cluster, seed, False if one_clock is False else None)
         elif shape is not None:
             raise ValueError('shape describes a simulation; add clock="virtual"')
         elif one_clock:
             raise ValueError('one_clock needs virtual time; add clock="virtual"')
+        if checked.runtime and is_frozen():
+            raise CannotStart("real replicas need a running clock; pass tick=True to freezegun or time-machine")
         try:
             self._start(checked, ADVICE, has_ports=port is not None)
         except CannotStart as error:
@@ -112,6 +115,8 @@ class Yard(Verbs):
             on_failure.callback(self._release)
             with suppress(Unavailable):  # As one of several hosts, it may have to wait for the others.
                 self.ask("GET", "services", limit=1)
+            if one_clock and self._virtual is not None:
+                self._virtual.begin_one_clock()  # Only now, because the start waits for real threads.
             on_failure.pop_all()
 
     def _start(
@@ -160,6 +165,7 @@ class Yard(Verbs):
         self._lock = Lock()
         self._process = os.getpid()
         self._is_closed = False
+        self._drains = {}
 
     def __enter__(self) -> Self:
         return self

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import subprocess
-import time
 from contextlib import suppress
 from pathlib import Path
 from threading import Event
 
 from raftyard.actors import Live
 from raftyard.actors.copies.handovers import MAX_SHUTDOWN_S
+from raftyard.actors.real_time import monotonic
 from raftyard.actors.replicas.copies.shutdown import MachineStops
 from raftyard.actors.replicas.engine_messages import engine_actor
 from raftyard.actors.runtimes.interface import EngineRefused, Runtime
@@ -43,7 +43,7 @@ def has_pools(engine: Runtime | None) -> bool:
 def hand_over_stacks(system: Live) -> None:
     """Hand this host's stacks over to other hosts. Blocks until they have taken over, or cannot do so in time."""
     done = Event()
-    until_s = time.monotonic() + MAX_SHUTDOWN_S
-    while not done.is_set() and time.monotonic() < until_s:
+    until_s = monotonic() + MAX_SHUTDOWN_S
+    while not done.is_set() and monotonic() < until_s:
         system.send(engine_actor("container"), MachineStops(then=done.set))  # Again, in case the actor has restarted.
         done.wait(_AGAIN_S)

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from threading import Event, RLock, Thread
-from time import monotonic
 from typing import Any
 
 from msgspec.structs import replace
 
 from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrator
+from raftyard.actors.real_time import monotonic
 from raftyard.actors.requests import SubmitServiceCall
 from raftyard.actors.system import Event as LogEvent, Promise, Virtual
 from raftyard.api.schemas import ClockView

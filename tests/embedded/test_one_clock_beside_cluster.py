@@ -2,6 +2,8 @@
 
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pykka
 import pytest
@@ -65,3 +67,60 @@ def test_an_actor_that_polls_does_not_slow_down_separate_hosts(monkeypatch):
 def test_one_clock_is_refused_in_real_time(create):
     with pytest.raises(ValueError, match="one_clock needs virtual time"):
         create(clock="live", one_clock=True)
+
+
+def run_autoscaler(wait):
+    """Scale a service from a thread while the test waits. Returns the digest of the run."""
+    with Yard(3, clock="virtual", one_clock=True) as yard, ThreadPoolExecutor() as pool:
+
+        def add_replicas():
+            for _ in range(3):
+                time.sleep(5)
+                yard.scale({"web": yard.service("web")["replicas"] + 1}, within="5s")
+
+        yard.update({"web": {"image": "nginx", "replicas": 1}}, within="30s")
+        scaling = pool.submit(add_replicas)
+        wait(yard)
+        assert scaling.done()
+        scaling.result()
+        assert yard.service("web")["running"] == 4
+        return yard.digest()
+
+
+@pytest.mark.parametrize("wait", [lambda yard: yard.wait("30s"), lambda _: time.sleep(30)], ids=["wait", "sleep"])
+def test_a_thread_uses_the_verbs_of_a_yard_reproducibly(wait):
+    assert run_autoscaler(wait) == run_autoscaler(wait)
+
+
+@pytest.mark.parametrize(
+    "start", [partial(Yard, 3, clock="virtual"), partial(Simulation, hosts=3)], ids=["yard", "hosts"]
+)
+def test_a_thread_uses_faults_and_conditions(start):
+    with start(one_clock=True) as cluster, ThreadPoolExecutor() as pool:
+
+        def disturb():
+            former = cluster.leader()
+            cluster.crash("leader")
+            assert cluster.view.node(former).role == "down"
+            cluster.eventually(f"leader not in (None, {former!r})")
+            cluster.restart("leader")
+            cluster.eventually(f"node({former!r}).role == 'follower'", within="30s")
+            cluster.isolate("follower", for_="2s")
+            time.sleep(3)
+            return [link for link in cluster.view.links if link.cut]
+
+        assert pool.submit(disturb).result() == [], "a timed fault also ends while everybody sleeps"
+
+
+def test_a_yard_closes_while_a_thread_is_using_it():
+    with Yard(1, clock="virtual", one_clock=True) as yard:
+
+        def keep_asking():
+            while True:
+                yard.services()
+                yard.wait("1s")
+
+        thread = threading.Thread(target=keep_asking)
+        thread.start()
+        yard.wait("2500ms")
+    assert not thread.is_alive()

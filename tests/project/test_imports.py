@@ -28,11 +28,12 @@ LAYERS = """
     scheduling
     standbys  copies  faults
     raft  state  system  polling
-    errors  units  programs  portable  causes  crashes
+    errors  units  programs  portable  causes  crashes  real_time
 """
 HEIGHTS = {name: -line for line, names in enumerate(LAYERS.splitlines()) for name in names.split()}
 # What api/ may use of actors/: the requests that it sends, and what it is answered.
 INTERFACE = ("errors", "messages", "polling", "portable", "requests", "responses", "rollouts", "units")
+INTERFACE += ("real_time",)
 INTERFACE += ("parsing.errors", "parsing.wrong_types")  # It words invalid bodies as the actors do.
 CHANCE = tuple("time datetime random numpy.random secrets uuid threading asyncio multiprocessing".split())
 WORLD = (*CHANCE, *"os sys io socket concurrent subprocess signal pathlib shutil sqlite3 logging".split())

@@ -101,20 +101,28 @@ class OpenChanges:
         is_early = round(stage.now - change.made_s, 6) < BEGIN_S
         return change if is_early or (is_awaited and has_update(view)) else None
 
-    def let_settle(self) -> None:
-        """Let time pass until all changes have succeeded or failed, and report the failed and the late ones."""
-        stage = self._stage
+    def let_settle(self) -> bool:
+        """Let time pass until all changes have succeeded or failed, and report the failed and the late ones. Returns
+        whether any was still in progress."""
+        stage, has_waited = self._stage, False
+
+        def wait(for_s: float) -> None:
+            nonlocal has_waited
+            has_waited = True
+            stage.wait(for_s)
+
         limit_s = MAX_LIVE_SETTLE_S if stage.is_live else MAX_SETTLE_S
         end_s = stage.now + limit_s
         for change in self._changes:
             with stage.acting_in(change.cluster):
-                progress = self._follow_change(change, end_s - stage.now)
+                progress = self._follow_change(change, end_s - stage.now, wait)
             if progress is not None:
                 late = f"{change.verb} has not settled {limit_s:g} s after the last step"
                 stage.warn(f"{late}, so its effects may not have been checked: {progress}")
                 break
             self._report_failure(change)
         self.forget()
+        return has_waited
 
     def _report_failure(self, change: OpenChange) -> None:
         reason = change.read_failure()
@@ -126,7 +134,7 @@ class OpenChanges:
         else:
             self._stage.warn(f"{failure}; add `within` to fail because of that, or check its result with a condition")
 
-    def _follow_change(self, change: OpenChange, timeout_s: float) -> str | None:
+    def _follow_change(self, change: OpenChange, timeout_s: float, wait: Callable[[float], None]) -> str | None:
         stage, progress = self._stage, None
         is_recent = stage.now - change.made_s < BEGIN_S
 
@@ -141,7 +149,7 @@ class OpenChanges:
                 return str(error) if is_open else None
 
         for progress in poll_until_timeout(
-            read, timeout_s, now=lambda: stage.now, sleep=stage.wait, choose_pause_s=lambda passed_s: 0.1 + passed_s / 5
+            read, timeout_s, now=lambda: stage.now, sleep=wait, choose_pause_s=lambda passed_s: 0.1 + passed_s / 5
         ):
             if progress is None:
                 break

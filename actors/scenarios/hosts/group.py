@@ -309,6 +309,8 @@ class SimulatedHosts(Virtual):
         return has_work
 
     def _run_all(self, end_ns: int, stop: Callable[[], bool]) -> bool:
+        if self.takes_turns:
+            return self._wait_in_turn(stop, end_ns, tuple(self._systems))
         while not stop():
             now_ns = end_ns + 1
             for system in self._systems:

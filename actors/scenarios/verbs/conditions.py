@@ -20,6 +20,7 @@ from ..quantities import ns_of
 from ..stage import CLUSTER, Fault, Stage, StepFailed, find_caller
 from ..views import ServiceView, View
 from ..watch import NOTHING_CHECKED
+from .truth_values import describe_fixed_result, find_fixed_part
 from .view_before_fault import ViewBeforeFault
 
 Test = Expression | Expectation | Callable[[Any], Any]
@@ -76,6 +77,8 @@ class _Check:
     def __init__(self, test: Test) -> None:
         self.test = test
         self.fields = _list_fields(test)
+        self.fixed_part = find_fixed_part(test.text) if isinstance(test, Expression) else None
+        """Describes a part whose truth does not depend on the cluster. For a function, its results show that."""
         self.subjects: dict[Subject, None] = dict.fromkeys(test.subjects if isinstance(test, Expression) else ())
         if isinstance(test, Expectation):
             self.subjects = {("node", name): None for name in (test.leader, *(test.roles or ())) if name}
@@ -179,7 +182,7 @@ class ConditionVerbs(Stage):
             f"{verb}: {check}", partial(self._held_before_fault, check), has_waited=has_waited
         )
         self._warn_if_not_begun(verb, check)
-        self._warn_if_empty(verb, check)
+        self._warn_if_trivial(verb, check)
 
     def _warn_if_not_begun(self, verb: str, check: _Check) -> None:
         """Warn if a condition has passed before the preceding change could take effect."""
@@ -191,8 +194,10 @@ class ConditionVerbs(Stage):
             when = f"{self.now - change.made_s:.3f} s after {change.verb}, which may have had no effect yet"
             self.warn(f"{verb}: {check} passed {when}; first wait for the change, with `within` or a condition")
 
-    def _warn_if_empty(self, verb: str, check: _Check) -> None:
-        """Warn if the condition loops over an empty collection, which makes it trivially true."""
+    def _warn_if_trivial(self, verb: str, check: _Check) -> None:
+        """Warn if a part of the condition is always the same, or it loops over an empty collection."""
+        if check.fixed_part is not None:
+            self._warn_unless_failed(f"{verb}: {check} may check less than it says, because {check.fixed_part}")
         if not isinstance(check.test, Expression):
             return
         had_services = self.environment.recorder.subjects.get((self.cluster, "service"))
@@ -219,7 +224,7 @@ class ConditionVerbs(Stage):
 
         def why_vacuous() -> str | None:
             self._warn_if_not_begun("never", check)
-            self._warn_if_empty("never", check)
+            self._warn_if_trivial("never", check)
             if was_evaluated or unclear is None:
                 return self._why_vacuous(check)
             return f"{unclear}, not even once, so {NOTHING_CHECKED}"
@@ -235,7 +240,7 @@ class ConditionVerbs(Stage):
 
         def why_vacuous() -> str | None:
             self._warn_if_not_begun("always", check)
-            self._warn_if_empty("always", check)
+            self._warn_if_trivial("always", check)
             return self._why_vacuous(check)
 
         return self._demand_lasting(f"always: {check}", lambda: self._why_not(check), why_vacuous)
@@ -276,7 +281,7 @@ class ConditionVerbs(Stage):
         def why_vacuous() -> str | None:
             evaluate()
             if has_held:
-                self._warn_if_empty("sometimes", check)
+                self._warn_if_trivial("sometimes", check)
                 return self._why_vacuous(check)
             if unknown := self._find_unknown_subject(check):
                 self.warn(f"sometimes: {check} did not hold, and {unknown}")
@@ -392,6 +397,8 @@ class ConditionVerbs(Stage):
             holds = check.test(view)
         except _EVALUATION_ERRORS as error:
             raise _CannotEvaluate(f"{check} cannot be evaluated: {error}") from None
+        if type(holds) is not bool and not isinstance(check.test, Expression):
+            check.fixed_part = check.fixed_part or describe_fixed_result(holds, check.test)
         if holds:
             return None
         return f"{check} is false; {summarize(view)}"

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, cast
 
+from ...faults.selection import Selection
 from ...ingress.simulated_daemon import SimulatedDaemon
 from ...messages import LinkPolicy
 from ...requests import RemoveHost, UpdateNodeRequest
@@ -143,7 +144,8 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
     def _break_paths(self, nodes: list[str], to: Target, fault: str, for_: str | float | None) -> Fault:
         others = self.other_than(nodes, to) if to == "one" or to == "follower" else self.nodes_of(to)
         pairs = [(node, other) for node in nodes for other in others if node != other]
-        links = [link for node, other in pairs for link in (f"{node}->{other}", f"{other}->{node}")]
+        texts = [link for node, other in pairs for link in (f"{node}->{other}", f"{other}->{node}")]
+        links = Selection(texts, [nodes, others])
         if not links:
             raise StepFailed(f"break: a path joins two hosts, and {', '.join(nodes)} stands on both sides")
         return self.cut(links, for_=for_) if fault == "gone" else self.delay(SLOW_PATH, links=links, for_=for_)
@@ -266,11 +268,10 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
             self._host_of(node).isolations.append(lambda: not fault.is_mended)
         return fault
 
-    def heal(self, target: Links = "all") -> None:
-        """See LinkVerbs.heal."""
-        super().heal(target)
+    def _heal_nodes(self, nodes: list[str]) -> None:
+        super()._heal_nodes(nodes)
         if self.hosts is not None:
-            for node in self.nodes_of(target):
+            for node in nodes:
                 self._host_of(node).isolations.clear()
 
     def _set_links(self, pairs: list[Pair], up: int) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from ...faults.targets import Links as Links, Pair as Pair
+from ...faults.targets import Links as Links, Pair as Pair, faults_by_node
 from ...messages import LinkPolicy
 from ...requests import DescribeLinkRequest, LinkShown, SetConnections, SetLinkPolicyRequest
 from ..quantities import ns_of, share_of
@@ -43,7 +43,7 @@ class LinkVerbs(Stage):
 
     def restore(self, links: Links) -> None:
         """Restore these links, whoever cut them."""
-        pairs = self.pairs_of(links)
+        pairs = self.pairs_to_mend(links, faults_by_node(self._cut_by))
         self._set_links(pairs, 1)
         for pair in pairs:
             self._cut_by.pop(pair, None)
@@ -52,8 +52,7 @@ class LinkVerbs(Stage):
     def isolate(self, target: Links, *, for_: str | float | None = None) -> Fault:
         """Cut all links of these nodes, in both directions."""
         nodes = self.nodes_of(target)
-        pairs = [pair for node in nodes for pair in self._around(node)]
-        return self._cut(list(dict.fromkeys(pairs)), "isolate", nodes, for_)
+        return self._cut(self.links_around(nodes), "isolate", nodes, for_)
 
     def partition(self, groups: str | list[list[str]], *, for_: str | float | None = None) -> Fault:
         """Split nodes into groups that cannot reach each other, or into one of the shapes halves, majority, ring,
@@ -90,7 +89,9 @@ class LinkVerbs(Stage):
     def heal(self, target: Links = "all") -> None:
         """Remove all faults from the links of these nodes. On an existing cluster, return them to their original
         state."""
-        nodes = self.nodes_of(target)
+        self._heal_nodes(self.nodes_to_mend(target, faults_by_node(self._cut_by, self._layers)))
+
+    def _heal_nodes(self, nodes: list[str]) -> None:
         touched = {pair: None for pair in (*self._layers, *self._cut_by) if pair[0] in nodes or pair[1] in nodes}
         if self.door is None:
             cut = [(link.source, link.target) for link in self.view.links if link.cut]
@@ -119,6 +120,7 @@ class LinkVerbs(Stage):
             left.clear()
 
         self.prepare_fault()
+        self.remember_words(number, pairs, for_)
         return self.fault(verb, [links] if isinstance(links, str) else list(links), undo, for_, begin)
 
     def _note_policies(self, pairs: list[Pair]) -> None:
@@ -169,6 +171,7 @@ class LinkVerbs(Stage):
             left.clear()
 
         self.prepare_fault()
+        self.remember_words(number, pairs, for_)
         return self.fault(verb, [f"{a}->{b}" for a, b in pairs] if of is None else of, undo, for_, begin)
 
     def _note_cuts(self, pairs: list[Pair]) -> None:

@@ -41,6 +41,8 @@ class _Affected(msgspec.Struct):
     drained: dict[str, dict[int, None]] = {}
     returning: dict[str, _Return] = {}
     """Nodes whose drain has ended, until it is agreed that they are active again."""
+    leaving: dict[str, None] = {}
+    """Nodes whose removal was requested without waiting for an answer."""
 
 
 class MemberVerbs(Stage):
@@ -67,6 +69,7 @@ class MemberVerbs(Stage):
         """End these nodes. Each starts again when the last such fault is over."""
         self.prepare_fault()
         number = self.new_number()
+        self.remember_words(number, nodes, for_)
         for node in nodes:
             self._affected.down.setdefault(node, {})[number] = None
             end(node)
@@ -79,7 +82,7 @@ class MemberVerbs(Stage):
 
     def restart(self, target: Target) -> None:
         """Start nodes that have crashed. Running ones crash first."""
-        for node in self.nodes_of(target):
+        for node in self.nodes_to_mend(target, self._affected.down, self._affected.paused):
             self._affected.down.pop(node, None)
             self._kill(node)
             self._start(node)
@@ -100,6 +103,7 @@ class MemberVerbs(Stage):
         """Pause nodes as if their process were stopped: they handle nothing, and their messages wait."""
         nodes, number = self.nodes_of(target), self.new_number()
         self.prepare_fault()
+        self.remember_words(number, nodes, for_)
         for node in nodes:
             self._affected.paused.setdefault(node, {})[number] = None
             self.emit("node-paused", name=node)
@@ -113,7 +117,7 @@ class MemberVerbs(Stage):
 
     def resume(self, target: Target) -> None:
         """Resume paused nodes."""
-        for node in self.nodes_of(target):
+        for node in self.nodes_to_mend(target, self._affected.paused):
             self._affected.paused.pop(node, None)
             self._resume(node)
 
@@ -142,12 +146,23 @@ class MemberVerbs(Stage):
             StepChange(self, "remove", within).ask(RemoveNodeRequest(address=node, accept_loss=True), node, UNLESS_SENT)
             self.forget(node)
 
+    def begin_removal(self, target: Target) -> None:
+        """Like `remove`, without waiting for an answer. The cluster may refuse, or have no leader."""
+        for node in self.nodes_of(target):
+            self._affected.leaving[node] = None
+            self.system.send(cluster_actor(self.cluster), RemoveNodeRequest(address=node, accept_loss=True))
+
+    def begin_addition(self) -> None:
+        """Like `add`, without waiting for an answer."""
+        self.system.send(cluster_actor(self.cluster), AddNodeRequest())
+
     def forget(self, node: str) -> None:
         """See Stage.forget. A wrong clock remains for later nodes with the same name."""
         super().forget(node)
         for holders in (self._affected.down, self._affected.paused, self._affected.disks, self._affected.drained):
             holders.pop(node, None)
         self._affected.returning.pop(node, None)
+        self._affected.leaving.pop(node, None)
         self._was_for.pop(node, None)
 
     def wipe(self, target: Target, *, within: str | float | None = None) -> None:
@@ -261,9 +276,12 @@ class MemberVerbs(Stage):
         return self.now_ns, promise
 
     def look_after(self) -> bool:
-        """See Stage.look_after. Repeats the requests to reactivate nodes that have failed or got no answer."""
-        for cluster in [cluster for cluster, affected in self._by_cluster.items() if affected.returning]:
+        """See Stage.look_after. Repeats the requests to reactivate nodes that have failed or got no answer, and
+        forgets nodes that have left."""
+        for cluster in [name for name, affected in self._by_cluster.items() if affected.returning or affected.leaving]:
             with self.acting_in(cluster):
+                for node in [node for node in self._affected.leaving if node not in self.names()]:
+                    self.forget(node)
                 for node, (asked_ns, promise) in tuple(self._affected.returning.items()):
                     self._see_return(node, asked_ns, promise)
         return super().look_after() and not any(affected.returning for affected in self._by_cluster.values())

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from functools import update_wrapper
 from typing import Any
 
+from ...real_time import find_real
 from ..standard_waits import Replacement, find_program, simulated_sleep
 from ..waits import Waits
 from .callers import module_of
@@ -17,7 +18,7 @@ from .unsimulated import warn_of_package, warn_of_real
 
 UPTIME_NS = 100_000 * 10**9
 """Where monotonic clocks begin, because programs use 0 for "long ago"."""
-_real_localtime = time.localtime
+_real_localtime = find_real(time, "localtime")
 
 
 def read_wall_ns(waits: Waits) -> int:
@@ -140,7 +141,7 @@ class _RandomUuid(Simulated):
 
 
 def _replace(module: object, name: str, kind: type[Simulated]) -> Replacement:
-    real = getattr(module, name)
+    real = find_real(module, name)
     return Replacement(module, name, real, kind(real))
 
 

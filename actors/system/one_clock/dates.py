@@ -6,9 +6,11 @@ and `type(value) is datetime`, and libraries that are imported meanwhile would r
 
 from __future__ import annotations
 
+import datetime as datetime_module
 from datetime import UTC, date, datetime, tzinfo
 from typing import Any
 
+from ...real_time import find_real
 from ..standard_waits import Replacement
 from ..waits import Waits
 from .clocks import Simulated, read_wall_ns
@@ -39,8 +41,13 @@ class _DateMethod(Simulated):
         return _CONSTRUCTORS[self._name](microseconds / 10**6, *arguments, **options)
 
 
-def _replace(cls: type, name: str) -> Replacement:
+def _replace(class_name: str, name: str) -> Replacement:
+    cls = find_real(datetime_module, class_name)
     return replace_in_class(cls, name, classmethod(_DateMethod(vars(cls)[name])))
 
 
-DATES = {"now": _replace(datetime, "now"), "utcnow": _replace(datetime, "utcnow"), "today": _replace(date, "today")}
+DATES = {
+    "now": _replace("datetime", "now"),
+    "utcnow": _replace("datetime", "utcnow"),
+    "today": _replace("date", "today"),
+}

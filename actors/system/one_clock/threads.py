@@ -37,10 +37,11 @@ def _start(thread: Thread) -> None:
         waits.notices.warn("a ThreadPoolExecutor that is older than the system does not follow virtual time", frame)
         _start_with(thread, thread.run)
     else:
-        _start_simulated(thread, waits, find_pool=arguments[0] if is_of_pool else None)
+        start_simulated(thread, waits, find_pool=arguments[0] if is_of_pool else None)
 
 
-def _start_simulated(thread: Thread, waits: Waits, find_pool: Callable[[], Any] | None) -> None:
+def start_simulated(thread: Thread, waits: Waits, find_pool: Callable[[], Any] | None) -> None:
+    """Start a thread that takes turns with the actors. `find_pool` returns the pool whose worker it is."""
     run = thread.run
 
     def run_in_turns() -> None:

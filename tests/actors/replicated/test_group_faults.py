@@ -153,3 +153,31 @@ def test_faults_end_in_real_time():
         group.restart("follower")
         group.settle()
         assert running(group) == [True] * 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("fault", "remedy"), [("isolate", "heal"), ("cut", "restore")])
+def test_the_links_of_the_former_leader_are_restored_by_the_same_word(group, fault, remedy):
+    getattr(group, fault)("leader")
+    group.system.run(2.0)
+
+    getattr(group, remedy)("leader")
+
+    assert cut_links(group) == set()
+
+
+@pytest.mark.slow
+def test_the_former_leader_restarts_and_resumes_by_the_same_word(group):
+    with group.crash("leader"):
+        group.system.run(2.0)
+        group.restart("leader")
+        group.system.run(0.1)
+        assert running(group) == [True] * 3
+    group.pause("leader")
+    group.system.run(2.0)
+
+    group.resume("leader")
+
+    group.crash("leader", for_="1m")
+    group.system.run(2.0)
+    assert group.leader() is not None, "the paused member is needed for that"

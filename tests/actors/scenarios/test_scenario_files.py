@@ -36,6 +36,10 @@ def test_the_example_of_the_design_is_read():
     ("step", "mistake"),
     [
         ("- heel: all", "5:3: unknown word 'heel'; did you mean 'heal'?"),
+        ("- sleep: 5s", "5:3: unknown word 'sleep'; did you mean 'wait'?"),
+        ("- kill: leader", "5:3: unknown word 'kill'; did you mean 'crash'?"),
+        ("- assert: now > 1", "5:3: unknown word 'assert'; did you mean 'expect'?"),
+        ("- service: web", "5:3: unknown word 'service'; did you mean 'update'?"),
         ("- isolate: leeder", "5:12: no node 'leeder'; did you mean 'leader'?"),
         ("- isolate: leader\n  for: 4", "6:8: 4 is not a time with its unit, such as 250ms, 5s or 2m"),
         ("- wait: 12:30:00", "5:9: '12:30:00' is not a time with its unit, such as 250ms, 5s or 2m"),

@@ -17,7 +17,7 @@ from time import monotonic as read_clock, sleep
 import pykka
 import pytest
 
-from raftyard.actors.system import AskTimeout, Deadlock, Probe, Virtual, other_threads, stack, waits
+from raftyard.actors.system import AskTimeout, Deadlock, Virtual, other_threads, stack, waits
 from raftyard.actors.system.one_clock import polling
 
 pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")
@@ -198,19 +198,18 @@ def test_closing_ends_the_threads_and_restores_the_standard_library(caplog):
     assert list_parts() == before and not any(thread.is_alive() for thread in threads) and not caplog.text
 
 
-def test_other_threads_our_own_actors_and_logging_keep_real_time():
+def test_other_threads_and_logging_keep_real_time():
     def read_time():
         return time.time()
 
     with ThreadPoolExecutor(1) as older:
-        real_s, seen = older.submit(read_time).result(), []
+        real_s = older.submit(read_time).result()
         with Virtual(one_clock=True, epoch_ns=0) as system, system.capture_pykka():
-            Probe(system).do(lambda _: seen.append(time.time()))
             system.run(1)
             elsewhere = older.submit(read_time)
             older.shutdown()
             assert time.time() == 1
-            assert min(seen[0], elsewhere.result(), logging.makeLogRecord({}).created) >= real_s
+            assert min(elsewhere.result(), logging.makeLogRecord({}).created) >= real_s
 
 
 @pytest.mark.parametrize(
