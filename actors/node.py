@@ -34,6 +34,7 @@ from msgspec.structs import replace
 
 from .leader import ControlBeat, ControlLoop, ControlTick
 from .leader.answers.cluster import COPY, PLAN
+from .leader.answers.nodes import OBJECTION
 from .leader.answers.previews.plans import PlanMore, Previews
 from .leader.answers.previews.state_copies import ForgetCopy
 from .leader.answers.questions import UnknownQuestion, answer_question
@@ -376,6 +377,9 @@ class Node(Member):
     def _on_describe_state(self, question: DescribeState) -> None:
         """Answer a question from a Cluster actor, once Raft has confirmed that this node is still the leader."""
         asked = question.question
+        if asked.about == OBJECTION.about:
+            self._judge_removal(question)
+            return
         is_copy = asked.about == COPY.about
         # A plan or a new copy of the state takes many turns, so it is queued.
         is_slow = asked.about == PLAN.about or (is_copy and asked.name is None)
@@ -394,6 +398,22 @@ class Node(Member):
                 reply = replace(reply, is_too_new=True)
             if question.reply_to is not None:
                 self.context.send(question.reply_to, reply)
+
+        self.read(read)
+
+    def _judge_removal(self, question: DescribeState) -> None:
+        """Tell a Cluster actor whether nodes may be removed. It asks again if there is no answer."""
+
+        def answer(value: object, error: str | None = None) -> None:
+            if question.reply_to is not None:
+                reply = NodeAnswer(ref=question.ref, node=self.node, value=value, error=error)
+                self.context.send(question.reply_to, reply)
+
+        def read(error: str | None) -> None:
+            if error is None and self.loop is not None:
+                self.loop.removal_requests.judge(question.question.names, answer)
+            else:
+                answer(None, error or "not leader")
 
         self.read(read)
 

@@ -36,6 +36,7 @@ from .nodes.leadership_transfers import LeadershipTransfers
 from .nodes.link_table import LinkTable
 from .nodes.lists import NodeLists
 from .nodes.machines import Machines
+from .nodes.majority_checks import MajorityChecks
 from .nodes.neighbours import Neighbours
 from .nodes.peers import Peers
 from .replicas.channels import Channels
@@ -93,7 +94,8 @@ class Parts:
         neighbours = Neighbours(shared)
         rollouts, drains = Rollouts(shared, replicas, health, domains, releases), Drains(shared, dns, neighbours)
         self.links = LinkTable(shared)
-        self.nodes = NodeChanges(shared, settings, removal_checks)
+        majority_checks = MajorityChecks(shared, settings.raft)
+        self.nodes = NodeChanges(shared, settings, removal_checks, majority_checks)
         self.nested = None if parent is None else NestedNodes(shared, parent)
         self.all: list[Part] = [
             replicas,
@@ -102,6 +104,7 @@ class Parts:
             health,
             metrics,
             removal_checks,
+            majority_checks,
             others,
             self.nodes,
             ServiceCalls(shared, salt),
@@ -137,7 +140,8 @@ class Parts:
         ]
         if is_first:
             admission = Admission(shared)
-            self.all += [admission, HostRemoval(shared, admission, removal_checks), Introductions(shared)]
+            host_removal = HostRemoval(shared, admission, removal_checks, majority_checks)
+            self.all += [admission, host_removal, Introductions(shared)]
             self.all += [Peers(shared), without_nodes, ClusterBackupSchedule(shared), dns, Leftovers(shared, replicas)]
             self.all += [Tokens(shared, settings.tokens or TokenTable()), ClusterRegistry(shared, home)]
         else:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from typing import Protocol
 
 from ..messages import LeaderView, Message, NodeSpec
 from ..messages.conditions import Condition
 from ..raft.core import Raft
 from ..raft.events import Event
+from ..raft.roll import Roll
 from ..state.machine import ClusterState
 from ..system import Context, Timer
 from ..transport.host_table import ReplicaSign
@@ -40,6 +41,7 @@ class LeadingNode(Protocol):
     def host_conditions(self) -> Mapping[str, tuple[Condition, ...]]: ...
     def host_address(self, host_id: str) -> str: ...
     def step(self, event: Event) -> None: ...
+    def call_roll(self, is_enough: Callable[[Roll], bool], done: Callable[[Roll | None], None]) -> None: ...
     def new_ref(self) -> int: ...
     def look_again(self, *, is_news: bool = True) -> None: ...
     def look_later(self, delay_ns: int) -> Timer: ...

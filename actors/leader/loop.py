@@ -14,6 +14,7 @@ from ..state.values import commands
 from .controller import NOW, Controller
 from .controllers import Controllers
 from .leading_node import LeadingNode
+from .nodes.removal_requests import RemovalRequests
 from .term import Term
 
 MAX_UNREPORTED = 16
@@ -26,6 +27,7 @@ class ControlLoop:
     def __init__(self, leader: LeadingNode, term: int) -> None:
         self.term = Term(leader, term)
         self.controllers = Controllers(self.term)
+        self.removal_requests = RemovalRequests(self.term)
         self._overriding = self.controllers.overriding
         self._leader = leader
         self._proposal = 0

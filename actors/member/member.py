@@ -47,6 +47,7 @@ from ..raft.events import (
     SteppedDown,
 )
 from ..raft.membership import name_of
+from ..raft.roll import Roll
 from ..raft.sessions import Applied, Machine, Sessions
 from ..storage.base import MEND_NODE, Storage, StorageBroken
 from ..system import NameTaken, SystemClosed, Terminated, Timer
@@ -65,6 +66,7 @@ from .disk import (
 )
 from .pending_reads import PendingReads
 from .proposer import Flush, Proposer
+from .roll_calls import CountAnswers, RollCalls
 from .snapshot_policy import SnapshotPolicy
 from .state_machine import CannotRun
 
@@ -134,6 +136,7 @@ class Member(Proposer):
         "_observe",
         "_outcomes",
         "_reads",
+        "_roll_calls",
         "_save",
         "_sessions",
         "_snapshot_encoder",
@@ -205,6 +208,7 @@ class Member(Proposer):
         self.snapshot_policy = SnapshotPolicy(config)
         self._reads = PendingReads()
         self._answering = False
+        self._roll_calls = RollCalls(self)
         self._timer: Timer | None = None
         self._timer_ns = NEVER_NS
         """When the timer fires. NEVER_NS without a timer."""
@@ -224,6 +228,7 @@ class Member(Proposer):
             _AnswerCommand: self._answer_command,
             _AnswerMore: self._answer_more,
             _Deadline: self._on_deadline,
+            CountAnswers: self._roll_calls.on_timer,
             _SnapshotMore: self._continue_snapshot,
             StorageWritten: self._on_written,
             SnapshotSaved: self._on_snapshot_saved,
@@ -748,6 +753,11 @@ class Member(Proposer):
         ref = self.new_ref()
         self._reads.add(ref, answer)
         self.step(ReadRequest(ref=ref))
+
+    def call_roll(self, is_enough: Callable[[Roll], bool], done: Callable[[Roll | None], None]) -> None:
+        """Find out which voters answer. `done` receives the roll as soon as it `is_enough`, or else after an election
+        timeout. It receives None if this member does not lead."""
+        self._roll_calls.call(is_enough, done)
 
     def _answer_reads(self) -> None:
         if self._reads.answer(self.applied) and not self._answering:

@@ -34,7 +34,8 @@ from ..messages import (
 from ..messages.groups import MachineAnswer, MemberList, MemberVersion, QueryMachine, UpdateMembers
 from ..raft.config import RaftConfig
 from ..raft.events import AddLearner, PromoteLearner, Propose, RemoveMember, TransferLeadership
-from ..raft.membership import Membership, name_of
+from ..raft.membership import name_of
+from ..raft.roll import Roll
 from ..raft.sessions import Machine, Sessions, encode, encode_time
 from ..storage.base import MEND_MEMBER, Storage
 from ..system import Promise, Timer
@@ -156,6 +157,8 @@ class MachineMember(MemberWithRunner):
         self._watched = WatchedQueries()
         self._changed: Collection[str] | None = None
         """The names in a SharedState that the last entries may have changed."""
+        self._awaiting_roll: list[str] = []
+        """The Groups whose request to remove a member waits for a roll call."""
         self._states_wanted: list[tuple[int, Promise]] = []
         """Callers that wait for a snapshot, with the number of entries that it must include."""
         self._handlers[QueryMachine] = self._look
@@ -403,13 +406,17 @@ class MachineMember(MemberWithRunner):
     # -- membership ------------------------------------------------------------------------------------------
 
     def _ask_members(self, question: UpdateMembers) -> None:
-        raft = self.raft
-        if question.term == raft.term and raft.has_committed_own_term and not self._is_changing():
-            refused = self._change_members(question)
-            if refused is not None:
-                self.context.send(question.reply_to, MemberList(ref=question.ref, refused=refused))
+        """Take the next step towards the wanted membership, and report the members. The Raft core only allows one
+        change at a time."""
+        if self._may_change_members(question):
+            departing = self._list_departing(question)
+            if departing:
+                self._remove_one(question, departing)
                 return
+            self._add_one(question)
+        self._report_members(question)
 
+    def _report_members(self, question: UpdateMembers) -> None:
         def answer(error: str | None) -> None:
             if error is None and not self._is_changing():
                 raft = self.raft
@@ -426,53 +433,56 @@ class MachineMember(MemberWithRunner):
         membership = self.raft.membership
         return bool(membership.outgoing) or membership.index > self.raft.commit_index
 
-    def _change_members(self, wanted: UpdateMembers) -> str | None:
-        """Take the next step towards the wanted membership, or return why that is not possible. The Raft core only
-        allows one change at a time."""
-        membership = self.raft.membership
+    def _may_change_members(self, wanted: UpdateMembers) -> bool:
+        if self._tells_leader and not self._code.members:
+            return False  # Otherwise, the log would begin without a member that is just being replaced.
+        return wanted.term == self.raft.term and self.raft.has_committed_own_term and not self._is_changing()
+
+    def _is_agreed(self, member: str) -> bool:
         agreed = self._code.members
-        if self._tells_leader and not agreed:
-            return None  # Otherwise, the log would begin without a member that is just being replaced.
-        leaving = () if wanted.leaving is None else (self.id_of(wanted.leaving),)
-        removed = (member for member in membership.members if agreed and name_of(member) not in agreed)
-        for member in (*leaving, *removed):
-            if member in membership.members:
-                return self._remove(member)
-        for member in wanted.joining:
-            if agreed and name_of(member) not in agreed:
-                continue
+        return not agreed or name_of(member) in agreed
+
+    def _list_departing(self, wanted: UpdateMembers) -> list[str]:
+        """List the members that are being replaced, have been removed, or have lost their data and return as new."""
+        members = self.raft.membership.members
+        replaced = [] if wanted.leaving is None else [self.id_of(wanted.leaving)]
+        removed = [member for member in members if not self._is_agreed(member)]
+        former = [self.id_of(name_of(member)) for member in wanted.joining if member not in members]
+        return [member for member in (*replaced, *removed, *former) if member in members]
+
+    def _add_one(self, wanted: UpdateMembers) -> None:
+        membership = self.raft.membership
+        for member in filter(self._is_agreed, wanted.joining):
             if member not in membership.members:
-                former = self.id_of(name_of(member))
-                if former in membership.members:
-                    return self._remove(former)  # It has lost its data, and returns as a new member.
                 self.step(AddLearner(member=member, ref=self.new_ref()))
-                return None
+                return
             if member in membership.learners and self.raft.is_caught_up(member):
                 self.step(PromoteLearner(member=member, ref=self.new_ref()))
-                return None
-        return None
+                return
 
-    def _remove(self, member: str) -> str | None:
-        """Remove a member, or transfer the leadership first if it is this one. Returns why that is not possible."""
-        if member in self.raft.membership.voters and (refused := self._objection(member)):
-            return refused
-        ref = self.new_ref()
-        self.step(TransferLeadership(ref=ref) if member == self.raft.member else RemoveMember(member=member, ref=ref))
-        return None
+    def _remove_one(self, question: UpdateMembers, departing: list[str]) -> None:
+        """Remove the first of these members that the others can spare, or answer why there is none. If it is this one,
+        transfer the leadership first."""
+        if question.reply_to in self._awaiting_roll:
+            return  # It has repeated its question.
 
-    def _objection(self, leaving: str) -> str | None:
-        """Return why a member cannot leave, if the others would be no majority without it. Only members that this
-        leader has heard from recently count."""
-        rest = tuple(voter for voter in self.raft.membership.voters if voter != leaving)
-        since = self.context.now_ns() - self._config.election_max_ms * NS_PER_MS
-        here = tuple(voter for voter in rest if voter == self.raft.member or self._has_heard(voter, since))
-        if Membership(voters=rest).is_quorum(here):
-            return None
-        return cannot_go(name_of(leaving), len(here), len(rest))
+        def remove(roll: Roll | None) -> None:
+            self._awaiting_roll.remove(question.reply_to)
+            if roll is None or not self._may_change_members(question):
+                self._report_members(question)
+                return
+            member, ref = next(filter(roll.can_spare, departing), None), self.new_ref()
+            if member is None:
+                rest = roll.without(departing[:1])
+                refused = cannot_go(name_of(departing[0]), len(rest.present), len(rest.membership.voters))
+                self.context.send(question.reply_to, MemberList(ref=question.ref, refused=refused))
+                return
+            is_own = member == self.raft.member
+            self.step(TransferLeadership(ref=ref) if is_own else RemoveMember(member=member, ref=ref))
+            self._report_members(question)
 
-    def _has_heard(self, voter: str, since_ns: int) -> bool:
-        progress = self.raft.progress(voter)
-        return progress is not None and progress.last_heard_ns >= since_ns
+        self._awaiting_roll.append(question.reply_to)
+        self.call_roll(lambda roll: roll.can_spare(departing[0]), remove)
 
     def send_after_slice(self, to: str, message: Message) -> None:
         """Send an answer, replacing a result that is too long for another process with an error. That process would

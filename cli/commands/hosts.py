@@ -58,7 +58,7 @@ def _token(client: Client, replace: bool, worker: bool) -> None:
 @for_each("hosts")
 def _remove(client: Client, name: str, accept_loss: bool) -> str:
     """Permanently remove hosts and their nodes. A host that has lost its data can rejoin as a new host."""
-    return "\n".join(_remove_host(client, name, accept_loss))
+    return _remove_host(client, name, accept_loss)
 
 
 for _name in ("drain", "pause", "activate"):
@@ -74,12 +74,11 @@ def leave(client: Client, accept_loss: bool) -> None:
     here = next((host["id"] for host in hosts if host["is_here"]), None)
     if here is None or len(hosts) == 1:
         raise Failed("this server is the only one of its cluster; stop it instead")
-    outcome, *notes = _remove_host(client, here, accept_loss)
-    click.echo("\n".join([f"{outcome}; stop this server, and delete its data directory", *notes]))
+    click.echo(_remove_host(client, here, accept_loss, "; stop this server, and delete its data directory"))
 
 
-def _remove_host(client: Client, name: str, accept_loss: bool) -> list[str]:
-    """Return the outcome, followed by notes about what stays on the machine."""
+def _remove_host(client: Client, name: str, accept_loss: bool, advice: str = "") -> str:
+    """Return the outcome, followed by notes about what stays on the machine. `advice` is for a complete removal."""
     hosts, volumes = client.ask("GET", "hosts")["results"], []
     with suppress(RaftyardError):  # The removal says what is wrong, if it matters.
         volumes = client.ask("GET", "volumes")["results"]
@@ -87,7 +86,8 @@ def _remove_host(client: Client, name: str, accept_loss: bool) -> list[str]:
     reason = f": {done['reason']}" if "reason" in done else ""
     waits = f"{name} is being removed{reason}; run the command again to wait for it, or if this server restarts"
     nodes = {node for host in hosts if host["id"] == done.get("id") for node in host["nodes"]}
-    return [f"{name} removed" if done["status"] == "ok" else waits, *_describe_pools(volumes, nodes)]
+    outcome = f"{name} removed{advice}" if done["status"] == "ok" else waits
+    return "\n".join([outcome, *_describe_pools(volumes, nodes)])
 
 
 def _describe_pools(volumes: list[Answer], nodes: set[str]) -> Iterator[str]:

@@ -163,8 +163,12 @@ def _pause(client: Client, name: str) -> None:
 @for_each("nodes")
 def _remove(client: Client, name: str, accept_loss: bool) -> str:
     """Remove nodes from the cluster after moving their replicas."""
-    client.ask("DELETE", f"nodes/{name}", accept_loss="true" if accept_loss else None)
-    return f"{name} removed"
+    done = client.ask("DELETE", f"nodes/{name}", accept_loss="true" if accept_loss else None)
+    return (
+        f"{name} removed"
+        if done["status"] == "ok"
+        else f"{name} is being removed; it votes until others can do without it"
+    )
 
 
 add_actions(

@@ -91,13 +91,13 @@ class Questions:
 
         return self.ask_leader_with(message, within_s).then(check_exists)
 
-    def ask_any_leader(self, question: TypedQuestion[T], patience_s: float) -> Promise[T]:
+    def ask_any_leader(self, question: TypedQuestion[T], patience_s: float, *, within_s: float = 0.5) -> Promise[T]:
         """Ask like `ask_leader`, but wait up to `patience_s` for an election if there is no leader."""
         promise: Promise[T] = self._door.context.promise()
         until_s = self._door.context.now() + patience_s
 
         def ask() -> None:
-            self.ask_leader(question).on_settled(answered)
+            self.ask_leader(question, within_s=within_s).on_settled(answered)
 
         def answered(answer: Promise[T]) -> None:
             if isinstance(answer.error, NoLeader) and self._door.context.now() < until_s:

@@ -133,10 +133,12 @@ class NestedNodes(Part):
         surplus = [name for name in there if name not in desired]
         leaving = [voter for voter in view.voters if voter not in there]
         awaited = [name for name in desired if name not in view.voters and self._runs(name)]
-        if not surplus or leaving or (awaited and len(view.voters) < self._wanted_voters(view)):
+        if not surplus or (awaited and len(view.voters) < self._wanted_voters(view)):
             return
-        # Lost nodes first, because they are of no use any more.
+        # Lost nodes first, because they are of no use any more, and a voter that is leaving may have to wait for them.
         name = min(surplus, key=self._runs)
+        if leaving and self._runs(name):
+            return
         if name not in view.draining:
             self._send(name, commands.UpdateNode(name=name, availability="drain"))
         elif self._passes_vote(view, name, awaited):

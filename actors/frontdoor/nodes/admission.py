@@ -141,12 +141,7 @@ class Admission(Part):
     def remove(self, request: RemoveHost) -> Promise:
         """Remove a host. Its nodes are removed first, because the other hosts ignore a host that has left."""
         host = self._table.hosts.known(resolve_host(self._directory, request.host))
-        nodes = self._nodes_of(host.id)
-        if self._table.is_worker and host.id != self._table.me:
-            raise _no_right("remove others")
-        if len(nodes) == len(self._directory.nodes):
-            raise Conflict(f"host {host.id} has the last node of cluster 0", hint="add another host first")
-        self._move_nested(host.id)
+        self._move_nested(host.id, self.check_removal(host.id))
         promise = self._door.context.promise()
         self._leaving.setdefault(host.id, []).append(promise)
         self._removers.setdefault(host.id, request.by)
@@ -203,10 +198,13 @@ class Admission(Part):
     def _nodes_of(self, host: str) -> list[NodeSpec]:
         return [spec for spec in self._directory.nodes.values() if self._table.host_of(spec) == host]
 
-    def _move_nested(self, host: str) -> None:
-        """Start moving nested nodes off a host if their cluster would lose its majority without it, by draining the
-        nodes that they run on. Raises Conflict if they cannot move, or if a further cluster has nodes on no other
-        host."""
+    def check_removal(self, host: str) -> list[str]:
+        """Return the nested clusters that have to move before a host leaves, because it has half of their nodes. Raises
+        Conflict if they cannot move, if a cluster has nodes on no other host, or if this host may not remove it."""
+        if self._table.is_worker and host != self._table.me:
+            raise _no_right("remove others")
+        if len(self._nodes_of(host)) == len(self._directory.nodes):
+            raise Conflict(f"host {host} has the last node of cluster 0", hint="add another host first")
         there, total = Counter(self._clusters_on(host)), Counter(self._clusters_on(None))
         lost = [cluster for cluster, count in there.items() if "." not in cluster and count == total[cluster]]
         moving = [cluster for cluster, count in there.items() if "." in cluster and count * 2 >= total[cluster]]
@@ -217,6 +215,10 @@ class Admission(Part):
         if lost:
             why = f"without host {host}, there would be no majority of cluster {', '.join(lost)}"
             raise Conflict(why, hint=hint)
+        return moving
+
+    def _move_nested(self, host: str, moving: list[str]) -> None:
+        """Start moving the nodes of these nested clusters off a host, by draining the nodes that they run on."""
         self._moving[host] = list(dict.fromkeys([*self._moving.get(host, ()), *moving]))
         outermost = [cluster.partition(".")[0] for cluster in self._moving[host]]
         for cluster, node in self._table.nodes_of(host):

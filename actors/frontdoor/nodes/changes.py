@@ -20,10 +20,11 @@ from ...state.values import commands
 from ...system import Promise
 from ..base.addresses import new_node, resolve
 from ..base.machine_names import resolve_host
-from ..base.part import Part, PartContext, handles
+from ..base.part import Part, PartContext, handles, kept
 from ..base.refusals import check_not_nested
 from ..volumes.removal_checks import RemovalChecks
 from .admission import Admission
+from .majority_checks import MajorityChecks
 
 ITS_REPLICAS = ("its nodes are that one's replicas", 'scale it: PATCH {"replicas": …} to', "service scale {}=N")
 
@@ -36,9 +37,16 @@ class NodeChanges(Part):
     """Adds and removes nodes. A request is answered once the change is in the log, and the Host has started or stopped
     the node."""
 
-    def __init__(self, shared: PartContext, settings: ClusterSettings, removal_checks: RemovalChecks) -> None:
+    def __init__(
+        self,
+        shared: PartContext,
+        settings: ClusterSettings,
+        removal_checks: RemovalChecks,
+        majority_checks: MajorityChecks,
+    ) -> None:
         super().__init__(shared)
         self._settings, self._removal_checks = settings, removal_checks
+        self._majority_checks = majority_checks
         self._ports = NodePorts(self._door.id, settings.ports)
         self._removals: dict[str, list[Promise]] = {}
 
@@ -105,6 +113,8 @@ class NodeChanges(Part):
             hint = "add another one first" if self._door.id == "0" else "remove the cluster"
             raise Conflict(f"{request.address} is the last node of cluster {self._door.id}", hint=hint)
         self._check_may_change()
+        command = commands.RemoveNode(name=node)
+        self._sender.check_sender(command, request.by)
 
         def agreed(_: Any) -> Promise | dict[str, str]:
             if node not in self._directory.nodes:
@@ -113,10 +123,11 @@ class NodeChanges(Part):
             self._removals.setdefault(node, []).append(promise)
             return self._door.within(promise, {"status": "removing", "id": node})
 
-        def remove(_: Any = None) -> Promise:
-            return self._sender.change(commands.RemoveNode(name=node), request.by).then(agreed)
+        def remove(_: None) -> Promise:
+            return self._sender.change(command, request.by).then(agreed)
 
-        return remove() if request.accept_loss else self._removal_checks.check((node,)).then(remove)
+        data_checked = kept(None) if request.accept_loss else self._removal_checks.check((node,))
+        return data_checked.then(lambda _: self._majority_checks.check((node,))).then(remove)
 
     def removed(self, gone: list[NodeSpec]) -> None:
         """Answer the removal requests for these nodes, which have left and which the Host has now stopped."""
@@ -126,18 +137,27 @@ class NodeChanges(Part):
 
 
 class HostRemoval(Part):
-    """Handles requests to remove a host. A host with data is only removed if the user accepts the loss. Only cluster 0
-    has hosts."""
+    """Handles requests to remove a host. A host with data is only removed if the user accepts the loss, and no host
+    at the cost of a majority. Only cluster 0 has hosts."""
 
-    def __init__(self, shared: PartContext, admission: Admission, removal_checks: RemovalChecks) -> None:
+    def __init__(
+        self, shared: PartContext, admission: Admission, removal_checks: RemovalChecks, majority_checks: MajorityChecks
+    ) -> None:
         super().__init__(shared)
         self._admission, self._removal_checks = admission, removal_checks
+        self._majority_checks = majority_checks
 
     @handles(requests.RemoveHost)
     def remove(self, request: requests.RemoveHost) -> Promise:
         admission = self._admission
         request = replace(request, host=resolve_host(self._directory, request.host))
-        if request.accept_loss or admission.is_leaving(request.host):
+        if admission.is_leaving(request.host):
             return admission.remove(request)
-        checked = self._removal_checks.check_host(admission.nodes_of(request.host))
-        return checked.then(lambda _: admission.remove(request))
+        nodes = admission.nodes_of(request.host)
+
+        def check_majorities(_: None) -> Promise[None]:
+            moving = admission.check_removal(request.host)
+            return self._majority_checks.check_host(nodes, moving)
+
+        data_checked = kept(None) if request.accept_loss else self._removal_checks.check_host(nodes)
+        return data_checked.then(check_majorities).then(lambda _: admission.remove(request))

@@ -38,7 +38,7 @@ class TypedQuestion(Generic[Answer]):
 class QuestionKind(Generic[Answer]):
     """A kind of question to the leader. `about` is its name in messages between hosts, and so must never change.
     `answer` returns plain values that are ready for JSON, or None if nothing has the requested name. Kinds without an
-    `answer` function are answered in steps (`previews/plans.py`)."""
+    `answer` function are answered later, such as plans (`previews/plans.py`)."""
 
     def __init__(self, about: str, answer: Callable[[Source, Question], Answer] | None = None) -> None:
         self.about = about

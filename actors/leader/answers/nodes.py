@@ -7,6 +7,7 @@ from ...messages import Question
 from ...state.tables import gpus
 from ...state.values.needs import Needs
 from ...state.values.records import NodeRecord
+from ..nodes.removal_requests import Objection
 from .conditions import add_health
 from .copies import count_staying_replicas
 from .drains import explain_taken_over
@@ -90,3 +91,5 @@ def _gather_node_facts(source: Source, node: NodeRecord) -> responses.NodeFacts:
 
 NODES = QuestionKind("nodes", _list_nodes)
 NODE = QuestionKind("node", _describe_node)
+OBJECTION = QuestionKind[Objection | None]("objection")
+"""Whether the nodes with these `names` may be removed. Answered after a roll call."""

@@ -28,6 +28,7 @@ def next_change(
     is_caught_up: Callable[[str], bool],
     ref: int,
     ids: Mapping[str, str] | None = None,
+    can_spare: Callable[[str], bool] = lambda _: True,
 ) -> MembershipEvent | None:
     """The next change to the membership, or None if it is as it should be.
 
@@ -39,6 +40,8 @@ def next_change(
     differs from that in the membership, it has lost its disk: the former member is removed, and the node joins as a new
     one. None: the names of the nodes are their IDs.
 
+    A voter stays for as long as the others are no majority without it, which `can_spare` tells.
+
     On three hosts or more, one node of each votes, so that the loss of one host is the loss of one vote. A draining
     node passes its vote to another one of its host, if there is one.
     """
@@ -47,7 +50,7 @@ def next_change(
     for member in membership.members:
         name = name_of(member)
         is_current = name in ready and known.get(name, member) == member
-        if not is_current and membership.voters != (member,):
+        if not is_current and membership.voters != (member,) and can_spare(member):
             return RemoveMember(member=member, ref=ref)
     hosts = {record.name: record.host_id for record in nodes}
     wanted = _voter_count(len(dict.fromkeys(hosts.values())), len(nodes))
@@ -72,7 +75,8 @@ def next_change(
             return AddLearner(member=newcomer, ref=ref)
     if not listening:
         # Where a host has several voters, only one stays once all others that should vote do.
-        return RemoveMember(member=surplus[-1], ref=ref) if surplus and missing <= 0 else None
+        is_due = surplus and missing <= 0 and can_spare(surplus[-1])
+        return RemoveMember(member=surplus[-1], ref=ref) if is_due else None
     if missing <= 0 and not gone:
         return RemoveMember(member=listening[0], ref=ref)
     able = [learner for learner in listening if is_caught_up(learner)]

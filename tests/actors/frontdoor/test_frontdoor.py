@@ -17,6 +17,7 @@ from raftyard.actors.requests import (
     RemoveNodeRequest,
     RestartService,
     SubmitServiceCall,
+    UpdateNodeRequest,
 )
 
 
@@ -97,7 +98,7 @@ def test_the_front_door_follows_no_leader_that_has_crashed():
         yard.settle()
 
 
-@pytest.mark.parametrize("change", [AddNodeRequest(capacity=3), RemoveNodeRequest(address="node_0", accept_loss=True)])
+@pytest.mark.parametrize("change", [AddNodeRequest(capacity=3), UpdateNodeRequest(node="node_0", body={"capacity": 3})])
 def test_a_change_that_finds_the_queue_full_is_refused_and_the_front_door_lives_on(change: Any):
     with CheckedYard(seed=8, queue_limit=2) as yard:
         yard.settle()
