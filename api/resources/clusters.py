@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from time import process_time
+
 import falcon
 from falcon import Request, Response
 
@@ -77,3 +79,5 @@ class ClusterViewResource(Resource):
     def on_get(self, req: Request, resp: Response, cluster: str) -> None:
         """The nodes, links and services; `state` adds the last service call and the distribution of its replicas."""
         answer(resp, self._clusters.cluster(cluster, self._view, page(req)))
+        # The dashboard compares two of these totals, to tell a busy server from a distant one.
+        resp.set_header("Server-Timing", f"process-cpu;dur={process_time() * 1_000:.0f}")

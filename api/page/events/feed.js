@@ -5,10 +5,13 @@
 // localhost and over HTTPS only; elsewhere each tab asks for itself.
 
 import { votersIn } from '../base/model.js';
-import { ask, stream } from '../base/rest.js';
+import { ask, request, stream } from '../base/rest.js';
+import { watchLoad } from './server_load.js';
 
 const IDLE_MS = 5000, BUSY_MS = 1000, SOON_MS = 60;
 const SHARE = 50, MOST_MS = 10_000; // a look that usually takes 10 ms is repeated after 500 ms at the earliest
+// A look can also be slow because the server is far away. Unless it is busy, it is asked promptly for a while after an event.
+const PROMPT_MS = 700, PROMPT_FOR_MS = 6000;
 const ENTRIES = 40;
 
 const turn = (
@@ -29,6 +32,7 @@ export function follow(cluster, tell) {
     last = 0,
     lastStats = '',
     isAsking = false,
+    heardAt = -Infinity,
     wake = () => {};
 
   /** The server's clock; simulated time may pass faster, or not at all. A busy server does not reach the speed that was set. */
@@ -57,6 +61,7 @@ export function follow(cluster, tell) {
     if (events.some((event) => event.kind.startsWith('cluster-'))) tell([{ kind: 'clusters' }]);
     if (!own.length) return;
     tell(own);
+    heardAt = performance.now();
     wake();
   }
 
@@ -152,11 +157,13 @@ export function follow(cluster, tell) {
   }
 
   async function keepLooking(tabs, signal) {
+    const load = watchLoad();
+    heardAt = -Infinity; // the events so far are history
     for (let indexes = '', before = '', quiet = 0, cost = 10;;) {
       const start = performance.now();
       askHealth(tabs, signal);
       const [stats, time] = await Promise.all([
-        ask(`${at}/stats`, { signal }),
+        request(`${at}/stats`, { signal }).then((response) => load.note(response).json()),
         isSimulated && ask('/clock', { signal }),
       ]);
       const voters = votersWithLogs(stats);
@@ -175,7 +182,10 @@ export function follow(cluster, tell) {
       before = lastStats;
       cost = Math.min(performance.now() - start, cost * 1.5); // a single slow one says nothing about the server's work
       const rest = Math.min(SHARE * cost, MOST_MS);
-      await pause(Math.max(rest, SOON_MS), Math.max(rest, quiet > 5 && !isSimulated ? IDLE_MS : BUSY_MS), signal);
+      const usual = Math.max(rest, quiet > 5 && !isSimulated ? IDLE_MS : BUSY_MS);
+      const least = Math.max(load.isBusy() ? rest : Math.min(rest, PROMPT_MS), SOON_MS);
+      const isPrompt = !load.isBusy() && performance.now() - heardAt < PROMPT_FOR_MS;
+      await pause(least, isPrompt ? Math.max(least, PROMPT_MS) : usual, signal);
     }
   }
 
