@@ -29,6 +29,7 @@ from ..errors import Invalid, Malformed, TooLarge, UnsupportedMedia
 from ..field_error import FieldError
 from ..schemas import ClockOrder, NewCluster, NewNode, NewPeer, RemoveNode
 from .addresses import canonical_address
+from .bare_keys import decode_with_bare_keys
 from .links import DURATIONS, LinkFaults, faults
 
 T = TypeVar("T")
@@ -71,6 +72,7 @@ class Body(Generic[T]):
         *,
         is_patch: bool = False,
         is_yaml: bool = False,
+        decode: Callable[[str], Any] = msgspec.json.decode,
         field: str = "body",
         write: Callable[[Any], Any] = lambda value: value,
     ) -> None:
@@ -87,6 +89,7 @@ class Body(Generic[T]):
         self.is_yaml = is_yaml
         """Whether the text of a YAML file is accepted, too. The cluster reads it."""
         self._check = check
+        self._decode = decode
 
     def read(self, req: Request) -> T:
         """Read and check the body of a request. Raises UnsupportedMedia, TooLarge, Malformed, or Invalid with the path
@@ -95,7 +98,7 @@ class Body(Generic[T]):
             return self.default
         if self.is_yaml and _media_type(req) == YAML:
             return _text(req, YAML_HINT)  # type: ignore[return-value]
-        value = _json(req)
+        value = _json(req, self._decode)
         if not isinstance(value, dict):
             message = f"expected an object, got {_kind(value)}"
             raise invalid("$", message, "send an object: {...}")
@@ -127,7 +130,7 @@ def at_key(path: str, key: str) -> str:
     return f"{path}.{key}" if key.isidentifier() else f'{path}["{key}"]'
 
 
-def _json(req: Request) -> Any:
+def _json(req: Request, decode: Callable[[str], Any]) -> Any:
     media_type = _media_type(req)
     if media_type != "application/json" and not media_type.endswith("+json"):
         if not media_type and not req.content_length:
@@ -135,7 +138,7 @@ def _json(req: Request) -> Any:
         raise UnsupportedMedia(f"the body is {media_type or 'of unknown type'}, not JSON", JSON_HINT)
     text = _text(req, JSON_HINT)
     try:
-        value = msgspec.json.decode(text)
+        value = decode(text)
         try:
             value = _tidied(value)
         except _LongNumber:
@@ -326,4 +329,4 @@ SERVICE_SPEC: Body[dict[str, Any]] = Body(ServiceSpec, _as_it_is)
 STACK: Body[dict[str, Any]] = Body(ComposeFile, _as_it_is, is_yaml=True)
 SERVICE_PATCH: Body[dict[str, Any]] = Body(ServiceSpec, _as_it_is, is_patch=True)
 LINK_FAULTS: Body[LinkFaults] = Body(LinkFaults, _struct_of(LinkFaults), field="policy", write=faults)
-SERVICE_CALL: Body[dict[str, Any]] = Body(ServiceCall, _as_it_is)
+SERVICE_CALL: Body[dict[str, Any]] = Body(ServiceCall, _as_it_is, decode=decode_with_bare_keys)

@@ -151,3 +151,42 @@ def test_clients_cannot_declare_a_leader(ask):
 def test_a_call_waits_for_a_duration_like_other_changes(ask, clusters):
     ask("POST", "/clusters/0/service?wait=7s", BODY)
     assert clusters.asked[-1] == ("0", SubmitServiceCall(body=BODY, wait_s=7.0))
+
+
+def post_text(ask, path, text):
+    return ask("POST", path, body=text, headers={"Content-Type": "application/json"})
+
+
+def test_the_example_of_the_original_works_without_quotes_around_its_keys(ask, clusters):
+    text = """{
+        containers: [
+            {
+                description: "container 0",
+                replicas: 10
+            },
+            {description : "container 1", "replicas": 10}
+        ]
+    }"""
+
+    assert post_text(ask, "/clusters/0/service", text).status_code == 202
+    assert clusters.asked[-1] == ("0", SubmitServiceCall(body=BODIES[1]))
+
+
+def test_what_looks_like_a_bare_key_within_a_string_stays_as_it_is(ask, clusters):
+    post_text(ask, "/clusters/0/service", r'{container: {label: "é \" {a: 1, b: 2} \\", replicas: 1}}')
+
+    assert clusters.asked[-1][1].body == {"container": {"label": 'é " {a: 1, b: 2} \\', "replicas": 1}}
+
+
+@pytest.mark.parametrize("value", ["010", "no", "web", "'web'", "1,", "0x10"])
+def test_the_values_of_a_service_call_are_strict_json(ask, value):
+    bare = post_text(ask, "/clusters/0/service", f"{{container:   {{replicas:   {value}}}}}")
+    quoted = post_text(ask, "/clusters/0/service", f'{{"container": {{"replicas": {value}}}}}')
+
+    assert bare.status_code == 400
+    assert bare.json == quoted.json, "the error names the same place"
+
+
+@pytest.mark.parametrize("path", ["/clusters", "/clusters/0/nodes", "/clusters/0/plan"])
+def test_other_requests_need_quotes_around_their_keys(ask, path):
+    assert post_text(ask, path, "{capacity: 3}").status_code == 400

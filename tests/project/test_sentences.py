@@ -32,6 +32,7 @@ ADAPTERS = {
     "actors/state/specs/constraints.py": "the language of constraints",
     "actors/state/specs/secrets_in_text.py": "the output of replicas",
     "api/calling/trust.py": "OpenSSL",
+    "api/formats/bare_keys.py": "msgspec",
     "actors/projects/docker_compose.py": "the version that Docker Compose prints",
     "actors/projects/loader.py": "Docker Compose",
     "actors/projects/printed_config.py": "the YAML that Docker Compose prints",
