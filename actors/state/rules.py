@@ -274,7 +274,7 @@ class Rules(IntEnum):
     """A rollback names the services that stay stopped, and says how it was requested (`releases/restoring.py`)."""
     MIGRATIONS_ARE_NOT_SKIPPED = 19
     """A new version waits for its jobs even after a stop, after scaling to zero, or in a cron service. A failed job
-    only starts again with the version that failed (`services/older_order.py`)."""
+    only starts again with the version that failed (`services/order/older_order.py`)."""
     NEW_DEPENDENCIES_ARE_AWAITED = 19
     """A new version waits for the replacement of the dependencies that it needs."""
     RETRIED_JOBS_SUCCEED = 19

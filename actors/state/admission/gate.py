@@ -6,8 +6,8 @@ schedules use the admitted version. The leader admits a newer one as soon as `wa
 1. It waits until everything that it needs, directly or not, has met its condition with its own wanted version. A
    failure does not end that wait (`needs.py`).
 2. It stops no running job, and no healthy server that such a job needs (`runs.py`).
-3. A step that writes to the data of its service withdraws that service's admission (`services/admitted.py`).
-4. The rollback of one service withdraws the versions that were waiting for it (`services/withdrawals.py`).
+3. A step that writes to the data of its service withdraws that service's admission (`services/order/admitted.py`).
+4. The rollback of one service withdraws the versions that were waiting for it (`services/order/withdrawals.py`).
 
 The log only gets the result, so this folder can change without new log rules.
 """
@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from ..services.running_jobs import runs_once
 from ..tables.cluster_tables import ClusterTables
-from ..tables.older_holds import jobs_under_way
+from ..tables.older_rules.holds import jobs_under_way
 from ..tables.pre_start import find_owner, steps_of, stops_for_steps
 from ..tables.services import Service
 from .needs import list_needs

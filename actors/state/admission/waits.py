@@ -7,7 +7,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from ..services.dependencies import describe_condition
-from ..services.older_order import infer_admitted
+from ..services.order.older_order import infer_admitted
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 

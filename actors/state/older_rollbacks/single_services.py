@@ -5,9 +5,10 @@ from __future__ import annotations
 from ..domains.kept_guards import keep_guards_since
 from ..domains.publishing import check_ports
 from ..rules import Rules
-from ..services import older_order, served, updates
+from ..services import served, updates
 from ..services.commands import check_taken_over, check_version, finish_change, set_spec
 from ..services.copy_checks import with_copies_of
+from ..services.order import older_order
 from ..services.standby_checks import check_standbys
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.service import is_same_template

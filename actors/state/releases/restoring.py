@@ -6,8 +6,9 @@ from ..access import owners
 from ..access.ownership import check_owner
 from ..domains.kept_guards import update_removed_guards
 from ..domains.publishing import check_ports
-from ..services import commands as service_commands, older_order, served, updates, withdrawals
+from ..services import commands as service_commands, served, updates
 from ..services.image_lookups import replace_image
+from ..services.order import older_order, withdrawals
 from ..services.outcomes import record_outcome
 from ..services.retries import retry_failures
 from ..services.stacks import put_stack

@@ -36,18 +36,19 @@ from . import (
     host_faults,
     image_lookups,
     nested,
-    older_order,
     pre_start,
     removals,
     running_jobs,
     served,
     updates,
 )
-from .admitted import admit_if_alone
 from .copy_checks import check_copied_once, check_keeps_copies
 from .cron import replace_run
 from .kept_images import choose_kept_image
 from .like_compose import tell_hosts
+from .order import older_order
+from .order.admitted import admit_if_alone
+from .order.withdrawals import withdraw_if_rolled_back
 from .outcomes import record_outcome
 from .retries import retry_failures
 from .single_restarts import is_held, restart_held_replicas, restart_replica
@@ -55,7 +56,6 @@ from .standby_checks import check_standbys
 from .starts.evidence import prepare_deployment
 from .stopping import check_may_start, start_on_request, start_replicas, stop_replicas
 from .volume_sharing import declare_volumes
-from .withdrawals import withdraw_if_rolled_back
 
 TEMPLATES_UNUSED = 10
 """Once a service has more templates than this, its tasks are examined to find and remove the unused ones. The end of an

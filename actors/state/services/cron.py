@@ -16,7 +16,7 @@ from ..tables.services import Service
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import CronStatus, Outcome, Refused
-from .older_order import adopt_newest_version
+from .order.older_order import adopt_newest_version
 
 DURATIONS_KEPT = 10
 

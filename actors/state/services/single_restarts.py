@@ -12,7 +12,7 @@ from ..tables.versions import only_restarts
 from ..values.changes import Change
 from ..values.records import Refused
 from .like_compose import number_replica, set_stopped
-from .older_order import is_held_by_job
+from .order.older_order import is_held_by_job
 from .running_jobs import find_running_user
 
 

@@ -11,7 +11,7 @@ from ..values.changes import Change
 from ..values.records import Refused
 from . import updates
 from .like_compose import forget_stops
-from .older_order import may_skip_jobs
+from .order.older_order import may_skip_jobs
 from .served import remember_if_served
 
 

@@ -15,7 +15,7 @@ from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
 from . import commands as service_commands
-from .admitted import admit
+from .order.admitted import admit
 
 LONGEST_S = 86_400
 _OWN = (

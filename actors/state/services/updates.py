@@ -18,7 +18,7 @@ from ..rules import Rules
 from ..specs.kept_settings import keep_in_rollback
 from ..specs.replacements import CAUTIOUS, Order, Replacement
 from ..specs.service import ServiceSpec, UpdatePolicy, is_same_template
-from ..tables.older_holds import still_needs_jobs
+from ..tables.older_rules.holds import still_needs_jobs
 from ..tables.services import Service, UpdateStatus, has_failed, is_completed, with_count_of
 from ..tables.tasks import Tasks
 from ..tables.versions import is_like_current, is_unproven, pinned_image, remember_image

@@ -35,7 +35,7 @@ from .databases import DatabaseTable, UpgradeTable
 from .history import HistoryTable
 from .known_stacks import adopt_takeovers
 from .nodes import NodeTable
-from .older_holds import jobs_under_way, takes_turns
+from .older_rules.holds import jobs_under_way, takes_turns
 from .rebalance import Rebalance
 from .releases import ReleaseTable
 from .reserved_room import Returning

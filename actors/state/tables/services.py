@@ -173,7 +173,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     """The template that was last allowed to run (`state/admission/gate.py`). It differs from `next_template` while
     a newer version waits. 0 if no version may run, and None before `Rules.VERSIONS_ARE_ADMITTED`."""
     withdrawn_for: str = ""
-    """A service that was rolled back while the newer version waited for it (`state/services/withdrawals.py`)."""
+    """A service that was rolled back while the newer version waited for it (`state/services/order/withdrawals.py`)."""
     left_out: tuple[str, ...] = ()
     """The services that its last deployment has left as they were, as `up --no-deps` does."""
     dropped_paths: tuple[str, ...] = ()

@@ -16,7 +16,7 @@ from ..specs.volumes import SLOT
 from ..values.needs import needs_of
 from ..values.task_states import TaskState
 from . import exit_history, restarts
-from .older_holds import BY_STEP, jobs_under_way, record_step, takes_turns
+from .older_rules.holds import BY_STEP, jobs_under_way, record_step, takes_turns
 from .pre_start import stops_for_steps
 from .services import Service
 from .tasks import Tasks

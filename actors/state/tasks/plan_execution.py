@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ..rules import Rules
-from ..services import admitted, updates
+from ..services import updates
+from ..services.order import admitted
 from ..standbys import standbys
 from ..tables import exit_history, gpus, restarts, volume_places
 from ..tables.node_filters import within_limit

@@ -11,7 +11,8 @@ import numpy as np
 
 from ..older_rollbacks import deployments
 from ..rules import Rules
-from ..services import host_faults, jobs, like_compose, older_order, outcomes, served, updates, withdrawals
+from ..services import host_faults, jobs, like_compose, outcomes, served, updates
+from ..services.order import older_order, withdrawals
 from ..services.starts import evidence
 from ..specs.service import restart_of
 from ..tables import exit_history, restarts, version_that_ran, volume_places

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ..tables import restarts
-from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service, depends_on
-from ..tables.versions import only_restarts, previous_template
-from ..values.changes import Change
-from . import served, updates
+from ...tables import restarts
+from ...tables.cluster_tables import ClusterTables
+from ...tables.services import Service, depends_on
+from ...tables.versions import only_restarts, previous_template
+from ...values.changes import Change
+from .. import served, updates
 
 
 def list_waiting(tables: ClusterTables, rejected: Service) -> list[Service]:

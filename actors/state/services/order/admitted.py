@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from ..tables.cluster_tables import ClusterTables
-from ..tables.pre_start import find_owner, stops_for_steps
-from ..tables.services import Service
-from ..tables.versions import pinned_image, set_image
+from ...tables.cluster_tables import ClusterTables
+from ...tables.pre_start import find_owner, stops_for_steps
+from ...tables.services import Service
+from ...tables.versions import pinned_image, set_image
 
 
 def admit(tables: ClusterTables, service: Service, template: int) -> None:

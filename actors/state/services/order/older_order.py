@@ -5,16 +5,16 @@ Only entries from before `Rules.VERSIONS_ARE_ADMITTED` need this, and a leader w
 
 from __future__ import annotations
 
-from ..rules import Rules
-from ..tables import exit_history
-from ..tables.cluster_tables import ClusterTables
-from ..tables.older_holds import BY_STEP, find_failed_job, jobs_under_way, list_unfinished_jobs
-from ..tables.pre_start import steps_of, stops_for_steps
-from ..tables.services import Service
-from ..tables.version_that_ran import find_version_that_ran, has_older_to_start
-from ..tables.versions import is_unproven, older_templates
-from ..values.changes import Change
-from . import served, updates
+from ...rules import Rules
+from ...tables import exit_history
+from ...tables.cluster_tables import ClusterTables
+from ...tables.older_rules.holds import BY_STEP, find_failed_job, jobs_under_way, list_unfinished_jobs
+from ...tables.pre_start import steps_of, stops_for_steps
+from ...tables.services import Service
+from ...tables.version_that_ran import find_version_that_ran, has_older_to_start
+from ...tables.versions import is_unproven, older_templates
+from ...values.changes import Change
+from .. import served, updates
 
 
 def adopt_admissions(tables: ClusterTables) -> None:

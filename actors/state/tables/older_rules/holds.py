@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ..rules import Rules
-from .pre_start import find_owner, stops_for_steps
-from .services import Service, ServiceTable, has_failed, has_finished, list_jobs
+from ...rules import Rules
+from ..pre_start import find_owner, stops_for_steps
+from ..services import Service, ServiceTable, has_failed, has_finished, list_jobs
 
 BY_STEP = -1
 """A special value of `Service.last_started`: a `pre_start` step has opened the data, and no replica has started

@@ -1,0 +1,1 @@
+"""Applies what decides the order of new versions: admissions, withdrawals, and the rules before them."""
