@@ -92,6 +92,8 @@ def _gives_way(tables: ClusterTables, owner: Service) -> bool:
     """Check that a service waits for its steps. Otherwise, it could start a replica at any time."""
     if not (owner.has_begun and owner.replicas and find_admitted(tables, owner)):
         return True
+    if any(step.rerun == "begun" for step in steps_of(owner, tables.services)):
+        return True
     return not (is_admitted(tables, owner) or owner.is_paused)
 
 

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from itertools import chain
 
 from ..services.dependencies import is_met
-from ..services.running_jobs import runs_once
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, list_jobs
 from .gate import is_in_way_of_step, waits_for
@@ -40,7 +39,7 @@ def _list_start_order(tables: ClusterTables, service: Service) -> Iterator[Wait]
         return
     repeated = [job.name for job in list_jobs(service, tables.services) if job.rerun == "begun" and job.replicas]
     conditions = dict.fromkeys(repeated, "completed")
-    if not service.has_begun and not runs_once(service):
+    if not (service.has_begun or service.spec.is_job):
         conditions = _select_start_conditions(tables, service) | conditions
     for name, condition in conditions.items():
         if is_met(tables.services.find(name), condition, tables):

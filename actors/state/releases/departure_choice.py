@@ -25,7 +25,7 @@ from ...causes.stored import decode
 from ..admission.gate import is_only_held_by_leavers
 from ..rules import Rules
 from ..services.outcomes import CRASHES
-from ..services.running_jobs import list_leaving_jobs, select_runs
+from ..services.running_jobs import find_running_user, list_leaving_jobs, select_runs
 from ..services.starts.first_starts import is_database_starting
 from ..services.updates import monitored_ms
 from ..services.volume_sharing import written_volumes
@@ -92,7 +92,7 @@ def choose_leavers(
         obstacles = _list_obstacles(timeline, service, specs)
         if _may_be_needed(timeline, service, specs) and (can_stop(service) or not obstacles):
             candidate = Candidate(
-                leaver=Leaver(name=service.name, obstacles=obstacles),
+                leaver=_choose_leaver(tables, service, obstacles),
                 seems_to_listen=_was_kept_as_listener(service) or seems_to_listen(service, services),
                 has_ports=bool(service.spec.ports),
                 has_heirs=any(share_addresses(service.spec, spec) for spec in specs.values()),
@@ -103,7 +103,17 @@ def choose_leavers(
 
 
 def _was_kept_as_listener(service: Service) -> bool:
-    return service.departure is not None and not service.departure.stays_for
+    departure = service.departure
+    return departure is not None and (bool(departure.obstacles) or not departure.stays_for)
+
+
+def _choose_leaver(tables: ClusterTables, service: Service, obstacles: tuple[Obstacle, ...]) -> Leaver:
+    """Let a server stay in the way of its successors for as long as a running job may be using it."""
+    is_staying = service.departure is not None and bool(service.departure.stays_for)
+    if tables.rules < Rules.VERSIONS_ARE_ADMITTED or not (is_staying or find_running_user(tables, service)):
+        return Leaver(name=service.name, obstacles=obstacles)
+    successors = tuple(dict.fromkeys([obstacle.successor for obstacle in obstacles]))
+    return Leaver(name=service.name, obstacles=obstacles, stays_for=successors)
 
 
 def _keep_worker(
@@ -194,6 +204,10 @@ def choose_next_step(tables: ClusterTables, service: Service, now_ms: int) -> De
     assert departure is not None
     if service.spec.is_job:
         return departure if select_runs(tables, service) else None
+    if departure.stays_for and departure.obstacles:
+        jobs = [job for job in tables.services.placed_jobs() if job.stack == service.stack]
+        is_in_use = tables.running.get(service.number) and any(select_runs(tables, job) for job in jobs)
+        return departure if is_in_use else replace(departure, phase="stopped", stays_for=())
     if departure.stays_for:
         added = [*filter(None, map(tables.services.find, departure.stays_for))]
         is_due = not added or any(is_only_held_by_leavers(tables, other) for other in added)

@@ -36,6 +36,15 @@ def renew_together(tables: ClusterTables, change: Change, renewed: Iterable[Serv
             _renew(tables, change, owner)
 
 
+def list_blocked_steps(tables: ClusterTables, services: Iterable[Service]) -> list[Service]:
+    """List the steps that are due, as after a stop, but cannot run beside the replicas of their unchanged service."""
+    blocked = []
+    for owner in services:
+        if owner.admitted == owner.template and owner.placed and stops_for_steps(owner, tables.services):
+            blocked += [step for step in steps_of(owner, tables.services) if step.pending]
+    return blocked
+
+
 def _has_current_replicas(tables: ClusterTables, service: Service) -> bool:
     return bool(tables.replicas_of(service).of_version(service.template))
 

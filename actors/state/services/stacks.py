@@ -22,7 +22,7 @@ from .copy_checks import check_copied_once
 from .joint_restarts import free_swapped_ports, leave_docker_networks
 from .kept_images import keep_build
 from .like_compose import tell_hosts
-from .pre_start import list_kept_steps, renew_together
+from .pre_start import list_blocked_steps, list_kept_steps, renew_together
 from .retries import start_completed
 from .running_jobs import select_runs
 from .standby_checks import check_standbys
@@ -89,7 +89,10 @@ def put_stack(
     if (pool := tables.volumes.pools.get(command.name)) is not None:
         store_pool(tables, change, replace(pool, failure=""))
     after = tables.services.of_stack(command.name)
-    renew_together(tables, change, [service for service in after if service.template != templates.get(service.name)])
+    renewed = [service for service in after if service.template != templates.get(service.name)]
+    blocked = list_blocked_steps(tables, after)
+    is_changed |= bool(blocked)
+    renew_together(tables, change, [*renewed, *blocked])
     for service in after:
         update_removed_guards(tables.removed, service)
     _set_likeness(tables, change, command, was_like_compose=any(service.like_compose for service in before))

@@ -28,7 +28,7 @@ class Obstacle(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 class Leaver(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """A service that a deployment omits, but only removes once the release has succeeded. If it has `obstacles`, it
-    stops at once."""
+    stops at once, unless it `stays_for` others."""
 
     name: str
     obstacles: tuple[Obstacle, ...] = ()
@@ -58,7 +58,8 @@ class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     handed_over_ms: int = 0
     """When its successors last got its clients."""
     stays_for: tuple[str, ...] = ()
-    """For a worker: the added services that wait for a job. It is removed just before the first of them starts."""
+    """The services that wait for it to stop. A worker is removed just before the first of them starts. A service with
+    `obstacles` stops once no job is running."""
 
     @property
     def keeps_addresses(self) -> bool:

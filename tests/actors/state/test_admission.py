@@ -5,6 +5,8 @@ from ordered_stack import OrderedStack, cron, job, server
 
 from raftyard.actors.problems.services import service_problems
 from raftyard.actors.state.values import commands as c
+from raftyard.actors.state.values.changes import Change
+from raftyard.actors.state.volumes.undone_jobs import repeat_jobs
 
 pytestmark = pytest.mark.slow
 
@@ -121,6 +123,23 @@ def test_the_database_of_a_running_job_is_only_replaced_after_the_run(change):
     assert stack.tasks("shop_db") != before
 
 
+def test_a_renamed_database_stays_until_the_job_that_uses_it_has_ended():
+    def with_database(name):
+        return {name: server(1, {"volumes": ["files:/data"]}), "migrate": job("slow", **{name: "healthy"})}
+
+    stack = deployed(with_database("db"))
+    for _ in range(2):
+        stack.up(**with_database("postgres"))
+    db = stack.state.service_table().known("shop_db")
+    assert stack.running() == {"db": "1", "migrate": "slow"}
+    assert stack.state.choose_departure_step(db, 0) == db.departure
+
+    stack.end_slow_replicas()
+    step = stack.state.choose_departure_step(db, 0)
+    stack.order(c.AdvanceDeparture, "db", chosen_at=stack.state.find_last_decision(db), departure=step)
+    assert stack.running() == {"postgres": "1"}
+
+
 def test_the_restart_of_one_replica_is_refused_while_a_job_may_be_using_it():
     stack = deployed({"api": server(1, {"deploy": {"replicas": 2}}), "migrate": job("slow", api="healthy")})
     assert "raftyard stop shop_migrate" in stack.do(c.RestartService(name="shop_api", slot=2)).reason
@@ -158,6 +177,21 @@ def test_several_replicas_do_not_return_to_data_that_a_step_has_migrated():
     stack = deployed(site(1))
     stack.up(**site("bad"))
     assert "web:1" not in stack.started and "web:bad" in stack.started
+
+
+def test_a_deployment_runs_a_stopped_step_of_an_unchanged_service():
+    stack = deployed(with_step(1, 1))
+    stack.order(c.StopService, "web-pre_start-0")
+    stack.up(**with_step(1, 1))
+    assert stack.started == ["web-pre_start-0:1", "web:1"]
+
+
+def test_a_step_runs_again_before_its_service_if_their_data_goes_back_in_time():
+    stack = deployed(with_step(1, 1))
+    stack.started = []
+    repeat_jobs(stack.state._tables, Change(stack.index, 0, "", False, c.RULES), ["shop_files"], age_ms=1e9)
+    stack.finish()
+    assert stack.started == ["web-pre_start-0:1", "web:1"]
 
 
 def test_a_failed_step_without_data_leaves_the_previous_release_running():

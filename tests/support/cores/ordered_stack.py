@@ -49,7 +49,7 @@ class OrderedStack(ReleasedStack):
             keeps_replicas=stack.without_replicas,
             like_compose=True,
             leavers=tuple(
-                filter(None, [each.leaver if each.is_running_job else each.as_worker for each in candidates])
+                filter(None, [each.leaver if each.seems_to_listen else each.as_worker for each in candidates])
             ),
         )
         self.run(command)
