@@ -979,7 +979,7 @@ KINDS: Mapping[str, Kind] = {
         fails_after_s=0,
     ),
     "job-awaited": Kind(
-        severity="notice",
+        severity="warning",
         sentence="New versions are waiting for the job {service}, which is still running.",
         reason="If it hangs, stop it. The next deployment runs it again.",
         command="raftyard stop {service}",

@@ -85,6 +85,8 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
                 changed += map(dict, client.restart_service(name))
             is_version = changed[-1]["version"] != service["version"]
             click.echo(f"{name} restarts" + (f", version {changed[-1]['version']}" if is_version else ""))
+            if is_named and not is_waiting and (waiting := changed[-1].get("update", {}).get("waiting")):
+                click.echo(f"  {waiting}")
     for line in selection.list_changed_files(client, [match.service for match in matches]):
         click.echo(f"raftyard: warning: {line}", err=True)
     if is_waiting and changed:

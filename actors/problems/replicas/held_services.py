@@ -57,24 +57,36 @@ def list_held_services(state: ClusterState, known: list[ProblemView]) -> Iterato
     command."""
     commands = {view["service"]: view["command"] for view in known}
     for service in state.service_table().unsettled():
-        is_down = not (service.spec.is_job or service.placed) and service.replicas > 0
-        is_outdated = service.awaits_admission and not service.is_stopped and service.spec.replicas > 0
-        may_wait = bool(service.spec.depends_on) or service.awaits_backup
-        halt = state.find_halt(service.name) if may_wait and (is_down or is_outdated) else None
-        if halt is None or halt.service == service.name:
+        if not (service.spec.depends_on or service.awaits_backup):
             continue
-        if is_down and halt.is_job and halt.kind == "failed":
-            found = problem("held-by-job", service=service.name, job=halt.service)
-            found["stops"] = "clients" if service.spec.ports or service.spec.domains else "service"
-        elif is_outdated and service.name not in commands:
-            found = describe_halt(service, halt)
-        else:
-            continue
-        if halt.kind == "failed" and halt.service in commands:
-            found["command"] = commands[halt.service]
-            if not is_down:
-                found["severity"] = "notice"  # The failure itself has raised the alarm.
-        yield found
+        if found := _describe_outage(state, service, commands) or _describe_hold(state, service, commands):
+            yield found
+
+
+def _describe_outage(state: ClusterState, service: Service, commands: dict[str, str]) -> ProblemView | None:
+    """Report a service that is down because a job has failed."""
+    is_down = not (service.spec.is_job or service.placed) and service.replicas > 0
+    halt = state.find_start_halt(service.name) if is_down else None
+    if halt is None or not halt.is_job or halt.kind != "failed":
+        return None
+    found = problem("held-by-job", service=service.name, job=halt.service)
+    found["stops"] = "clients" if service.spec.ports or service.spec.domains else "service"
+    found["command"] = commands.get(halt.service, found["command"])
+    return found
+
+
+def _describe_hold(state: ClusterState, service: Service, commands: dict[str, str]) -> ProblemView | None:
+    """Report a new version that cannot start, unless its service has a problem already."""
+    if not service.awaits_admission or service.is_stopped or not service.spec.replicas or service.name in commands:
+        return None
+    halt = state.find_halt(service.name)
+    if halt is None or halt.service == service.name:
+        return None
+    found = describe_halt(service, halt)
+    if halt.kind == "failed" and halt.service in commands:
+        found["command"] = commands[halt.service]
+        found["severity"] = "notice"  # The failure itself has raised the alarm.
+    return found
 
 
 def list_awaited_jobs(state: ClusterState, now_ms: int) -> Iterator[ProblemView]:

@@ -9,7 +9,7 @@ from ..services.dependencies import is_met
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, list_jobs
 from .gate import is_in_way_of_step, waits_for
-from .halts import Halt
+from .halts import Halt, find_halt
 from .needs import is_forgiven, search_halt
 from .waits import Met, Wait, await_condition, is_admitted, take_first_stage
 
@@ -30,6 +30,20 @@ def find_cause(tables: ClusterTables, service: Service) -> Halt | None:
     """Find the service that keeps this one waiting until a user acts. None if its waits can end by themselves."""
     starting = waits_to_start(tables, service) if service.pending else ()
     return search_halt(tables, chain(waits_for(tables, service), starting), forgives=True)
+
+
+def find_start_cause(tables: ClusterTables, service: Service) -> Halt | None:
+    """Like `find_cause`, for replicas of any version. A dependency whose admitted version is starting is no cause."""
+    line = [service]
+    for waiting in line:
+        for wait in filter(lambda wait: wait.service, waits_to_start(tables, waiting)):
+            other = tables.services.find(wait.service)
+            halt = find_halt(tables, wait.service, wait.condition)
+            if halt is not None or other is None:
+                return halt
+            if other.pending and all(other is not known for known in line):
+                line.append(other)
+    return None if service.admitted else find_cause(tables, service)
 
 
 def _list_start_order(tables: ClusterTables, service: Service) -> Iterator[Wait]:

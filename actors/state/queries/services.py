@@ -253,6 +253,10 @@ class ServiceQueries:
         """Find the service that keeps this one waiting until a user acts."""
         return starts.find_cause(self._tables, self._tables.services.known(service))
 
+    def find_start_halt(self, service: str) -> Halt | None:
+        """Find the service that keeps all replicas of this one from starting, whatever their version."""
+        return starts.find_start_cause(self._tables, self._tables.services.known(service))
+
     def list_ignored_halts(self, service: str) -> list[Halt]:
         """List the failures that a service has not waited for, because its deployment has left them out."""
         return needs.list_ignored(self._tables, self._tables.services.known(service))

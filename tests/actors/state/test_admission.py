@@ -90,6 +90,18 @@ def test_a_service_that_was_stopped_for_a_failed_migration_stays_down_until_it_i
     assert stack.running() == PREVIOUS
 
 
+def test_a_client_that_only_waits_for_a_starting_server_is_not_reported_as_down():
+    def tiers(tag, migration):
+        return {"migrate": job(migration), "web": server(tag, migrate="done"), "worker": server(tag, web="healthy")}
+
+    stack = deployed(tiers(1, 1))
+    stack.up(**tiers(2, "bad"))
+    for kind in (c.StopService, c.StartService):
+        for name in ("shop_web", "shop_worker"):
+            stack.do(kind(name=name))
+    assert list_problems(stack)["shop_worker"]["kind"] == "version-held"
+
+
 def test_a_job_without_replicas_is_named_as_the_cause():
     stack = deployed(shop(1))
     stack.ask(shop_seed=0)
