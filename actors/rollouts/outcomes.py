@@ -20,6 +20,8 @@ def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
             return f"runs {current} on schedule"
         return f"keeps its schedule, but {current} waits for another service"
     if service["mode"] in JOBS:
+        if not service["replicas"]:
+            return f"has no replicas, so it has not run with {current}"
         if service["completed"] >= service["replicas"]:
             return f"ran with {current}" + (", and is not undone" if is_new else "")
         has_failed |= facts.get("has_failed_in_rollback", False)
