@@ -21,7 +21,7 @@ class RepairsArePossible(PromiseChecker):
     - A new cluster that finds both files and backups asks which of them to use.
     - A new site fails if one of its stores is down, which `up SERVICE` and `service update` do not repair.
     - `up --no-deps` and `service update` only have to succeed for a server that has run. Its needs must have worked in
-      their wanted versions, except that `--no-deps` ignores those with a flaw.
+      their wanted versions, except that `--no-deps` ignores those that have failed. One that hangs has not.
     - A service only has to return if no release has come since it was turned off, and the servers that it needs work.
     - A cron run may wait while a server that it needs is down, if it is the first one since the service was started.
     - A change may stay in progress while a program hangs or keeps crashing, or an update was paused on request.
@@ -126,7 +126,8 @@ class RepairsArePossible(PromiseChecker):
             return False
         for need in wanted.list_needs(service):
             image = wanted.images[need.needed]
-            if change.option == "--no-deps" and not world.find_program(need.needed, image).is_sound:
+            program = world.find_program(need.needed, image)
+            if change.option == "--no-deps" and not program.is_sound and program.flaw != "hangs":
                 continue
             earlier = [run for run in world.runs.values() if run.service == need.needed]
             if not earlier or earlier[-1].image != image or not earlier[-1].program.is_sound:
