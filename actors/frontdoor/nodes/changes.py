@@ -113,8 +113,8 @@ class NodeChanges(Part):
             hint = "add another one first" if self._door.id == "0" else "remove the cluster"
             raise Conflict(f"{request.address} is the last node of cluster {self._door.id}", hint=hint)
         self._check_may_change()
-        command = commands.RemoveNode(name=node)
-        self._sender.check_sender(command, request.by)
+        removal = commands.RemoveNode(name=node)
+        self._sender.check_sender(removal, request.by)
 
         def agreed(_: Any) -> Promise | dict[str, str]:
             if node not in self._directory.nodes:
@@ -124,7 +124,7 @@ class NodeChanges(Part):
             return self._door.within(promise, {"status": "removing", "id": node})
 
         def remove(_: None) -> Promise:
-            return self._sender.change(command, request.by).then(agreed)
+            return self._sender.change(removal, request.by).then(agreed)
 
         data_checked = kept(None) if request.accept_loss else self._removal_checks.check((node,))
         return data_checked.then(lambda _: self._majority_checks.check((node,))).then(remove)
