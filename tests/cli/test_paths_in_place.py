@@ -71,7 +71,8 @@ def test_a_file_can_end_a_tie_with_its_own_choice_of_nodes(project: Project) -> 
     constrained, untied = {"placement": {"constraints": ["node.labels.a != b"]}}, {"placement": {"tied_to": []}}
     project.write(agent=agent | {"deploy": constrained}, app=app | {"x-raftyard": untied})
 
-    assert re.findall(r"(\w+) is no longer tied to node_0", project.run(UP).stderr) == ["shop_agent", "shop_app"]
+    warning = " ".join(project.run(UP).stderr.split())
+    assert re.search(r"shop_agent is no longer tied to node_0.* The same applies to shop_app", warning)
     assert project.spec("agent")["placement"] == constrained["placement"] and "placement" not in project.spec("app")
     assert "tied" not in project.run(UP).stderr
 

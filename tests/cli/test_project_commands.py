@@ -139,7 +139,9 @@ def test_up_with_names_only_removes_other_services_on_request(client: Client) ->
     assert "removed" not in run("up --dry-run web") + run("up --no-wait web")
     assert set(replicas(client)) == {"shop_web", "shop_db"}
     run("up --no-wait --remove-orphans web")
-    assert set(replicas(client)) == {"shop_web"}
+    # It is only removed once the update of web has worked.
+    staying = [service["name"] for service in client.all("services")["results"] if not service.get("is_leaving")]
+    assert staying == ["shop_web"]
 
 
 def test_run_says_how_to_use_a_service_whose_profile_is_off(client: Client) -> None:

@@ -357,7 +357,7 @@ def _list_updates(source: Source) -> list[Release]:
             "now_ms": source.now_ms,
             "held_until_ms": update.held_until_ms,
             "has_check": service.spec.has_health_check,
-            "awaits_canary": source.state.canary_ms(service.record(), source.now_ms) is not None,
+            "awaits_canary": _awaits_canary(source, service),
         }
         for service in source.state.service_table().unsettled()
         if (update := service.update) is not None and service.previous is not None
@@ -365,6 +365,12 @@ def _list_updates(source: Source) -> list[Release]:
         if update.restored_version is None and is_judged(service.spec.update.max_failure_ratio)
         if service.spec.ports or service.spec.domains
     ]
+
+
+def _awaits_canary(source: Source, service: Service) -> bool:
+    """Check whether the first new replica is being judged beside an old one."""
+    has_several = source.state.running_count(service.name) > 1
+    return has_several and source.state.canary_ms(service.record(), source.now_ms) is not None
 
 
 ROLLOUT = QuestionKind("rollout", _describe_rollout)
