@@ -31,7 +31,7 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
     - A version that has once met a condition still counts after it has crashed or was stopped.
     - A rollback does not wait for a service that has failed, is turned off or has just been rolled back, or that
       needs such a service. Neither does `up --no-deps`, unless it names that service.
-    - Nobody waits for a service that the operator has removed.
+    - Nobody waits for a service that the operator has removed, or for a server's version that they have scaled to 0.
     """
 
     name = "versions wait for their needs"
@@ -40,8 +40,12 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
         super().__init__(world)
         self._demands: dict[str, list[_Demand]] = {}
         self._added_s: dict[str, float] = {}
+        self._scaled_to_zero: set[tuple[str, str]] = set()
 
     def note_change(self, change: OperatorChange) -> None:
+        if change.verb == "scale":
+            off = [name for name in change.subjects if name in change.wanted.turned_off]
+            self._scaled_to_zero |= {(name, change.wanted.images[name]) for name in off}
         if not (change.is_release or change.verb == "remove"):
             return
         is_single_rollback = change.verb == "rollback" and change.subjects
@@ -85,6 +89,8 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
 
     def _is_excused(self, service: str, need: Dependency, demand: _Demand) -> bool:
         change = demand.change
+        if need.condition != "completed" and (need.needed, change.wanted.images[need.needed]) in self._scaled_to_zero:
+            return True
         is_left_out = change.option == "--no-deps" and service in change.subjects and need.needed not in change.subjects
         if change.verb != "rollback" and not is_left_out:
             return False

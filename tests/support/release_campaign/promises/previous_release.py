@@ -35,7 +35,7 @@ class PreviousReleaseServes(PromiseChecker):
         """Since when each service has been missing from the file."""
         self._release: OperatorChange | None = None
         self._ending: set[Any] = set()
-        """The containers that `down` has asked to end. They may still run when the next release begins."""
+        """The containers that `down` or a removal has asked to end. They may still run when the next release begins."""
         self._stores: dict[str, list[str]] = {}
         """By site: the services that it needed before the release."""
         self._exempted: set[str] = set()
@@ -46,6 +46,8 @@ class PreviousReleaseServes(PromiseChecker):
         self._renamed_worker = self._find_renamed_worker(change)
         if change.verb == "down":
             self._ending = {container.key for container in self.world.containers}
+        elif change.verb == "remove":
+            self._ending |= {run.key for run in self.world.containers if run.service in change.subjects}
         if change.verb in ("deploy", "update"):
             self._note_release(change)
         elif change.verb in ("rollback", "down"):
