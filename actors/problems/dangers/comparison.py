@@ -75,7 +75,7 @@ def _compare_with_old_release(sides: Sides, old: Former) -> Iterator[Danger]:
 
 
 def _merge_alike(dangers: list[Danger]) -> list[Danger]:
-    """Make one danger of those that only differ in the name of their service."""
+    """Merge the dangers that only differ in the name of their service."""
     groups: dict[tuple[object, ...], list[Danger]] = {}
     for danger in dangers:
         other_words = [word for word in danger["sentence"].split() if word.rstrip(".,:") != danger["service"]]

@@ -23,8 +23,8 @@ def close_releases(timeline: Timeline) -> None:
 
 
 def select_retried(timeline: Timeline, unchanged: Iterable[str], *, is_rollback: bool) -> tuple[str, ...]:
-    """Select the unchanged services of a release that still have to work. A rollback only answers for those that it
-    leaves broken."""
+    """Select the unchanged services of a release that still have to work. A rollback only answers for the services
+    that it leaves broken."""
     versions = {name: timeline.versions[name][-1] for name in unchanged}
     if is_rollback:
         return tuple([name for name, version in versions.items() if version.has_failed])

@@ -40,7 +40,7 @@ def may_return(version: Version) -> bool:
 
 
 def was_repaired_since(timeline: Timeline, release: Release) -> bool:
-    """Check whether a service that failed in a release works now, and the repair may have been that of another service.
+    """Check whether a service that failed in a release works now, perhaps because another service was repaired.
     A rollback to this release would undo that repair."""
     recorded = timeline.versions_in(release)
     for name in release.failures:
