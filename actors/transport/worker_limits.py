@@ -32,7 +32,7 @@ _QUESTIONS = frozenset(
         *("tasks", "task", "replicas"),
         *("volumes", "volume", "losses", "volume-backups", "node", "nodes", "machines", "running"),
         *("health", "usage", "settings", "rebalance", "plan", "known-stack", "leavers", "holdings", "rollout"),
-        *("history", "open-problems", "drains", "removal", "stack-change", "stack-releases"),
+        *("history", "open-problems", "drains", "removal", "stack-change", "stack-releases", "path-origins"),
     }
 )
 """The questions that workers may ask leaders (`leader/answers/`). Other answers contain secrets, keys or tokens."""

@@ -33,7 +33,7 @@ def test_workers_cannot_ask_the_questions_whose_answers_contain_secrets():
     refused = KINDS.keys() ^ worker_limits._QUESTIONS
     not_needed = {"dangers", "releases", "service-rollback", "stack-rollback"}
     with_secrets = {"certificates", "cluster-backups", "copy", "dns-zone", "logins", "notifying", "secrets", "tokens"}
-    assert refused == with_secrets | {"rollback"} | not_needed
+    assert refused == with_secrets | {"rollback", "objection"} | not_needed
 
 
 def test_a_handler_promises_what_its_request_declares():
