@@ -22,6 +22,7 @@ from raftyard.actors.runtimes.containers.networks import (
 )
 from raftyard.actors.runtimes.containers.networks.engine_firewall import is_masqueraded
 from raftyard.actors.runtimes.containers.networks.shared_addresses import Mode, NetworkPlace
+from raftyard.actors.runtimes.containers.networks.spanning_networks import asks_in_internal
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import Routing
 from raftyard.actors.state.specs.containers import Network, Subnet
@@ -120,7 +121,9 @@ def test_a_name_in_an_internal_network_leads_to_healthy_replicas_only(runtime: D
             command = client.exec_create(ill, ["sh", "-c", "for n in $(seq 20); do wget -q -O - http://web; done"])
             return set(client.exec_start(command["Id"]).decode().split())
 
-    until(lambda: answers() == {well[:12]})
+    # Where the connector cannot answer, Docker still resolves the name, but knows nothing of health.
+    expected = {well[:12]} if asks_in_internal(runtime._api) else {ill[:12], well[:12]}
+    until(lambda: answers() == expected)
 
 
 def printed(runtime: DockerRuntime, container: str, command: str) -> str:

@@ -26,6 +26,9 @@ NEWEST_API = "1.51"
 """Docker 28.3. Later versions drop fields, such as the sizes in `/system/df`."""
 
 
+DEBIAN_12_DOCKER = "Docker 20.10.24+dfsg1"
+
+
 def version_numbers(version: str) -> tuple[int, ...]:
     """Parse a version for comparisons: `Docker 26.1.3` becomes (26, 1, 3)."""
     return tuple(map(int, re.findall(r"\d+", version)[:3]))
@@ -104,6 +107,8 @@ class EngineApi:
         self.answered_s = 0.0
         """When the engine last answered a question about a container."""
         self.version = ""
+        self.built = ""
+        """When Debian 12's Docker was built, as `2026-12-22`, because its updates keep the version. Otherwise empty."""
         """The engine's name and version, such as `Docker 20.10.24`. Empty until it has responded."""
         self.newest_api = ""
         """The newest version of the API that it offers, which may be newer than the one in use."""
@@ -187,6 +192,7 @@ class EngineApi:
                 self.platform = f"{info.get('OSType') or 'linux'}/{info.get('Architecture') or ''}"
                 self._identify(info)
                 self.version = f"{'Podman' if self.is_podman else 'Docker'} {info['ServerVersion']}"
+                self.built = client.version().get("BuildTime", "")[:10] if self.version == DEBIAN_12_DOCKER else ""
                 out_of_reach = "127.0.0.1" if self._is_out_of_reach(info) else ""
                 self.publishes_at = machine_address(self._address) or out_of_reach
                 client.hooks["response"].append(self._note_answer)

@@ -23,7 +23,7 @@ from ....causes.stored import decode, encode
 from ....programs.connector.wireguard import VXLAN_BYTES, VXLAN_PORT
 from ....state.specs.containers import Network, is_exact
 from ...interface import DesiredReplica, EngineAway, EngineConflict, EngineRefused, Routing
-from ..client.api import EngineApi, EngineFailure, version_numbers
+from ..client.api import DEBIAN_12_DOCKER, EngineApi, EngineFailure, version_numbers
 from ..endpoints import links_of, names_of, networks_of
 from ..labels import LABEL
 from ..network_names import original_name
@@ -147,7 +147,7 @@ class SpanningNetworks:
         return {
             name: self._joined[name].connector
             for name, network in networks.items()
-            if name in self._connector.ports and (not network.internal or _asks_in_internal(self.api.version))
+            if name in self._connector.ports and (not network.internal or asks_in_internal(self.api))
         }
 
     def aliased(self, networks: Iterable[str]) -> list[str]:
@@ -493,10 +493,12 @@ class SpanningNetworks:
         )
 
 
-def _asks_in_internal(engine: str) -> bool:
+def asks_in_internal(api: EngineApi) -> bool:
     """Whether this engine asks another resolver for containers whose networks are all internal. Docker's fix of
-    CVE-2024-29018 prevented that until 26.1.3 (moby/moby#47822)."""
-    version = version_numbers(engine)
+    CVE-2024-29018 prevented that until 26.1.3 (moby/moby#47822). Debian 12 has that fix since deb12u2."""
+    engine, version = api.version, version_numbers(api.version)
+    if engine == DEBIAN_12_DOCKER:
+        return api.built < "2026-12-22"
     return not engine.startswith("Docker") or not ((23, 0, 11) <= version < (24,) or (25, 0, 5) <= version < (26, 1, 3))
 
 

@@ -326,12 +326,16 @@ def test_podman_only_has_networks_without_a_resolver_where_a_connector_answers(
 
 
 @pytest.mark.parametrize(
-    ("version", "asks"),
-    [("20.10.24+dfsg1", True), ("23.0.11", False), ("24.0.9", True), ("26.1.2", False), ("26.1.3", True)],
+    ("version", "built", "asks"),
+    [
+        *[("20.10.24+dfsg1", "2024-10-12", True), ("20.10.24+dfsg1", "2026-12-22", False)],
+        *[("23.0.11", "", False), ("24.0.9", "", True), ("26.1.2", "", False), ("26.1.3", "", True)],
+    ],
 )
 def test_internal_networks_span_hosts_unless_docker_asks_no_resolver_there(
-    told: list[Any], monkeypatch: pytest.MonkeyPatch, version: str, asks: bool
+    told: list[Any], monkeypatch: pytest.MonkeyPatch, version: str, built: str, asks: bool
 ) -> None:
+    monkeypatch.setattr(Engine, "built", built, raising=False)
     monkeypatch.setattr(Engine, "version", f"Docker {version}")
     monkeypatch.setattr(ConnectorContainer, "report", lambda _: ConnectorReport())
     networks = SpanningNetworks(Engine(), "home")  # type: ignore[arg-type]
