@@ -8,7 +8,7 @@ second, stays small, and continues while the program restarts. `ingress/ports/` 
 #   control.py       the messages of the program, one JSON object per line
 #   agreed.py        the constants that the program needs, too
 #   listeners.py     published ports: the sockets that listen, and the replicas behind them
-#   connections.py   TCP: a client and its replica; pipes.py   their large transfers
+#   connections.py   TCP: a client and its replica
 #   dialing.py       TCP: a client whose replica is not connected yet
 #   domain_clients.py TCP: clients of domains, who get status 502 if their replica hangs up
 #   forwarding.py    clients that are forwarded to another host, which has replicas

@@ -35,7 +35,6 @@ from .http_answers import (
 )
 from .loop import IN, OUT, Loop
 from .next_replica import Replica
-from .pipes import PIPE_SIZE, Pipes
 from .probes import Probes
 from .spare_tunnels import SpareTunnels
 from .traffic import hash_path
@@ -52,12 +51,49 @@ _AT_ONCE = 4 * FRAME
 _MUCH = 1 << 18
 """A direction switches to splice once it has carried this many bytes without any data from the other side. For smaller
 transfers, a pipe costs more than it saves."""
+_PIPE_SIZE = 1 << 20
+_SPARE_PIPES = 16
 _SPARE_TUNNELS = 4096
+_SET_PIPE_SIZE = 1031  # F_SETPIPE_SZ, which the module fcntl does not define on all systems
 _REQUESTS = (b"GET /", b"HEAD /", b"POST /", b"PUT /", b"PATCH /", b"DELETE /", b"OPTIONS ")
 _REPEATABLE = (b"GET /", b"HEAD /")
 _REQUEST_BYTES = 128
 _PAUSE_S = 0.1
 """If a replica has sent nothing for this long, its answer is considered complete."""
+
+
+class Pipes:
+    """Pipes for splice. A direction only uses one while it transfers data, or while the recipient is slower."""
+
+    def __init__(self) -> None:
+        self.can_splice = hasattr(os, "splice")
+        self._spare: list[tuple[int, int]] = []
+
+    def take(self) -> tuple[int, int]:
+        """Return the read end and the write end of a free pipe. Raises OSError if there are too many open files."""
+        if self._spare:
+            return self._spare.pop()
+        pipe = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        try:
+            import fcntl
+
+            fcntl.fcntl(pipe[1], _SET_PIPE_SIZE, _PIPE_SIZE)
+        except OSError:
+            pass  # The pipe stays smaller, because the memory for pipes is limited for each user.
+        return pipe
+
+    def give_back(self, pipe: tuple[int, int]) -> None:
+        """Put an empty pipe back for reuse."""
+        if len(self._spare) < _SPARE_PIPES:
+            self._spare.append(pipe)
+        else:
+            self.drop(pipe)
+
+    @staticmethod
+    def drop(pipe: tuple[int, int]) -> None:
+        """Close a pipe that may still contain data."""
+        os.close(pipe[0])
+        os.close(pipe[1])
 
 
 class Shared:
@@ -305,7 +341,7 @@ class Side:
             self._copy_instead(error)
             return
         try:
-            size = os.splice(self.socket.fileno(), pipe[1], PIPE_SIZE)
+            size = os.splice(self.socket.fileno(), pipe[1], _PIPE_SIZE)
         except OSError as error:
             pipes.give_back(pipe)
             if error.errno != errno.EINVAL:
