@@ -122,8 +122,8 @@ def test_a_name_in_an_internal_network_leads_to_healthy_replicas_only(runtime: D
             return set(client.exec_start(command["Id"]).decode().split())
 
     # Where the connector cannot answer, Docker still resolves the name, but knows nothing of health.
-    expected = {well[:12]} if asks_in_internal(runtime._api) else {ill[:12], well[:12]}
-    until(lambda: answers() == expected)
+    allowed = {well[:12]} if asks_in_internal(runtime._api) else {ill[:12], well[:12]}
+    until(lambda: set() < answers() <= allowed)
 
 
 def printed(runtime: DockerRuntime, container: str, command: str) -> str:

@@ -59,6 +59,7 @@ def open_cluster() -> Iterator[Yard]:
     with Yard(clock="virtual", shape=SHAPE, port=0) as yard, pytest.MonkeyPatch.context() as patch:
         for module in (http_client, polling, rollout):
             patch.setattr(module, "time", Clock(yard))
+        patch.setattr(http_client, "monotonic", Clock(yard).monotonic)
         patch.setattr(loader, "reference_loader", lambda: None)
         patch.setenv("RAFTYARD_API", yard.url)
         yield yard

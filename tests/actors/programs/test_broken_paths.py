@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftyard.actors.programs.proxy.broken_paths import MAX_PATHS, BrokenPath, BrokenPaths
+from raftyard.actors.programs.proxy.traffic import MAX_KNOWN_PATHS, BrokenPath, BrokenPaths
 
 OLD, NEW = frozenset([(7, 1)]), frozenset([(7, 2)])
 CHECKOUT = 1
@@ -72,7 +72,7 @@ def test_any_number_of_other_paths_neither_hides_a_broken_one_nor_adds_to_it() -
     paths = after_success()
     for second in range(40):
         answer(paths, 500, range(second, second + 1))
-        for number in range(MAX_PATHS // 20):
+        for number in range(MAX_KNOWN_PATHS // 20):
             other = 1_000 * (second + 1) + number
             answer(paths, 200, range(second, second + 1), path=other)
             answer(paths, 500, range(second, second + 1), path=-other)
