@@ -103,6 +103,7 @@ def serve_simulation(sim: Simulation, proxy: VisitedProxy | None = None) -> Iter
         patch.setenv("RAFTYARD_API", served.url)
         for module in (http_client, older_drains, older_rollouts, polling, rollout):
             patch.setattr(module, "time", served)
+        patch.setattr(http_client, "monotonic", served.monotonic)
         try:
             yield served
         finally:

@@ -14,7 +14,7 @@ _EXPLAINING = ("requests-fail", "replica-fails")
 
 
 class BrokenPathReport(TypedDict):
-    """The fields of `BrokenPath` in `programs/proxy/broken_paths.py`. Hosts exchange this, so fields are only added."""
+    """The fields of `BrokenPath` in `programs/proxy/traffic.py`. Hosts exchange this, so fields are only added."""
 
     service: str
     errors: int
