@@ -216,7 +216,7 @@ class BrokenPaths:
         self._errors.pop(oldest, None)
 
     def list_broken(self, serving: Versions, now: float) -> list[BrokenPath]:
-        """List the broken paths. The errors of a version that has stopped say nothing about those that serve now."""
+        """List the broken paths. The errors of a version that has stopped say nothing about the serving ones."""
         broken = []
         for path, errors in self._errors.items():
             has_stopped = errors.last_versions and errors.last_versions.isdisjoint(serving)
