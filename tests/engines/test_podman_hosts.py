@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from internal_networks import workaround
 from waiting import until
 from yard_process import ROOT
 
@@ -53,11 +54,13 @@ def stack(nodes: dict[str, str]) -> dict[str, object]:
     usual = {"image": "busybox:1", "pull_policy": "never", "stop_signal": "SIGKILL"}
     serves = {"command": ["sh", "-c", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp"]}
     web = usual | {"command": ["sleep", "100000"], "networks": ["front", "back"], "deploy": {"mode": "global"}}
+    behind = usual | serves | {"networks": ["back", *workaround()]}
     others = {
-        name: usual | serves | {"networks": ["back"], "deploy": {"placement": {"constraints": [f"node.id == {node}"]}}}
+        name: behind | {"deploy": {"placement": {"constraints": [f"node.id == {node}"]}}}
         for name, node in nodes.items()
     }
-    return {"services": {"web": web} | others, "networks": {"front": {}, "back": {"internal": True}}}
+    networks = {"front": {}, "back": {"internal": True}} | {name: {} for name in workaround()}
+    return {"services": {"web": web} | others, "networks": networks}
 
 
 def replica(host: Host, service: str) -> str:

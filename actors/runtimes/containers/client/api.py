@@ -107,9 +107,9 @@ class EngineApi:
         self.answered_s = 0.0
         """When the engine last answered a question about a container."""
         self.version = ""
+        """The engine's name and version, such as `Docker 20.10.24`. Empty until it has responded."""
         self.built = ""
         """When Debian 12's Docker was built, as `2026-12-22`, because its updates keep the version. Otherwise empty."""
-        """The engine's name and version, such as `Docker 20.10.24`. Empty until it has responded."""
         self.newest_api = ""
         """The newest version of the API that it offers, which may be newer than the one in use."""
         self.is_podman = False
