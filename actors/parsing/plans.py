@@ -21,6 +21,7 @@ from ..state.specs.service import ServiceSpec
 from .calls import ServiceCall, list_derived_names, service_requests
 from .compose.document import StackSpec, read_stack
 from .compose.sent_files import SentProject, read_project
+from .compose.values import boolean
 from .errors import InvalidCall, refuse_unknown, within
 from .names import service_name
 from .specs import read_spec
@@ -67,6 +68,7 @@ class PlannedStack(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     variables: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
     profiles: list[str] | msgspec.UnsetType = msgspec.UNSET
     version: Annotated[int, msgspec.Meta(ge=0)] | msgspec.UnsetType = msgspec.UNSET
+    keep_stopped: bool = False
 
 
 class PlannedDrain(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
@@ -143,6 +145,7 @@ class PlannedProject(NamedTuple):
     name: str
     project: SentProject
     version: int | None
+    keeps_stops: bool = False
 
     def read(self, **options: Any) -> StackSpec:
         """Read the files with the options of `read_stack`. Raises InvalidCall."""
@@ -160,6 +163,7 @@ class PlannedProject(NamedTuple):
             like_compose=read.like_compose,
             mounted_ranges=read.networking.findings.ranges,
             defaults=read.networking.findings.defaults or self.project.find_defaults(),
+            keeps_stops=self.keeps_stops,
         )
 
 
@@ -167,7 +171,8 @@ def _stack(asked: object) -> PlannedProject:
     path = "$.stack"
     given = _object(asked, path, PlannedStack, '{"stack": {"name": "shop", "document": {…}}}')
     name = service_name(_text(given.get("name"), f"{path}.name"), f"{path}.name")
-    return PlannedProject(name, read_project(given, path), _version(given, path))
+    keeps_stops = boolean(given.get("keep_stopped", False), f"{path}.keep_stopped")
+    return PlannedProject(name, read_project(given, path), _version(given, path), keeps_stops)
 
 
 def _drain(asked: object, resolve: Resolve) -> DrainPlanRequest:

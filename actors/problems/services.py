@@ -536,7 +536,7 @@ def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
         explained += bool(record.pending)
         facts = _facts(state, record, now_ms, explains=explained <= EXPLAINED)
         if (found := problem_of(facts)) is not None:
-            problems.append(found)
+            problems.append(_advise_on_one_off(state, found))
             if found["kind"] == "not-allowed" and (refusal := _refusal(facts)):
                 refusals[record.name] = refusal
     joint = with_joint_setting(refusals)
@@ -547,6 +547,20 @@ def service_problems(state: ClusterState, now_ms: int) -> list[ProblemView]:
     held = [*list_held_services(state, problems), *list_awaited_jobs(state, now_ms)]
     crashing = [found["service"] for found in problems if found["kind"] == "crashing"]
     return [*problems, *held, *list_kills(state, now_ms, crashing), *_list_hanging_runs(state, now_ms)]
+
+
+def _is_one_off(state: ClusterState, name: str) -> bool:
+    service = state.service_table().known(name)
+    return service.is_one_off and service.has_inferred_restart
+
+
+def _advise_on_one_off(state: ClusterState, found: ProblemView) -> ProblemView:
+    """Add to the failure of a one-off task how its dependents could have waited for it."""
+    name = found["service"]
+    if found["kind"] not in ("exited", "update-failed") or not _is_one_off(state, name):
+        return found
+    advice = f"To make services wait until {name} has succeeded, add `condition: service_completed_successfully`"
+    return found | {"reason": f"{found['reason']} {advice} to their depends_on.".strip()}
 
 
 def _list_hanging_runs(state: ClusterState, now_ms: int) -> Iterator[ProblemView]:
@@ -595,7 +609,7 @@ def _facts(state: ClusterState, record: ServiceRecord, now_ms: int, *, explains:
         has_failed_first_start=has_failed_first_start(record),
         has_clients=bool(record.spec.ports or record.spec.domains),
         image_problem="" if record.lookup is None or record.lookup.nodes else record.lookup.problem,
-        runs_once=record.spec.restart.condition == "none" and not record.spec.is_job,
+        runs_once=not record.spec.is_job and (record.spec.restart.condition == "none" or _is_one_off(state, name)),
         has_own_network=bool(record.spec.image) and not record.spec.network_mode,
         notice=None if noticed is None else noticed.notice,
         stopped=state.count_stopped(name),

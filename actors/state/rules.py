@@ -297,6 +297,9 @@ class Rules(IntEnum):
     """Services record the volumes that their new image no longer declares (`tasks/agent_reports.py`)."""
     BACKUPS_CAN_BE_REQUIRED = 20
     """New versions can keep waiting after the backup before their release has failed (`releases/backups.py`)."""
+    DEPLOYMENTS_CHOOSE_WHAT_RUNS = 20
+    """A deployment can keep stops, repeat jobs whose files have changed (`frontdoor/services/job_reruns.py`), and name
+    the services that may be one-off tasks (`services/one_offs.py`)."""
 
 
 def needing(rules: Rules, *names: str) -> dict[str, Rules]:

@@ -80,6 +80,7 @@ class Spec(TypedDict, total=False):
     copies: int | None
     direct_ports: bool | None
     pre_start_of: str | None
+    reruns: int | None
 
 
 class Reservations(TypedDict, total=False):

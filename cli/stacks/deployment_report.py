@@ -100,6 +100,8 @@ def _report_up(
         notes.tell(note)
     notes.store(client, deployed)
     _warn_of_rejected_images(after)
+    if before is not None:
+        _name_uncertain_jobs(before, deployed, after)
     for verdict in verdicts:
         echo_wrapped("\n".join(map(printable, describe_success(before, after, verdict))))
 
@@ -134,6 +136,18 @@ def _warn_of_rejected_images(stack: StackDetail) -> None:
         if service.get("has_rejected_image") and not service["spec"].get("force_update"):
             why = f"{service['name']} keeps its image, because the newer {service['spec']['image']} was rolled back"
             echo_note(f"{why}; to deploy that, use `raftyard up --pull always`")
+
+
+def _name_uncertain_jobs(before: StackDetail, deployed: StackDetail, after: StackDetail) -> None:
+    """After a release, name the jobs that it has not run, although their files may have changed."""
+    if after.get("release") == before.get("release"):
+        return
+    versions = {service["name"]: service["version"] for service in before["services"]}
+    for job in after["services"]:
+        if job["name"] in deployed.get("uncertain_jobs", ()) and job["version"] == versions.get(job["name"]):
+            name = job["name"].removeprefix(f"{after['name']}_")
+            why = f"{name} was not run again, because the files that it mounts could not be compared"
+            echo_note(f"{why}; if it has new work, use `raftyard up {name}`")
 
 
 def _echo_missing_settings(deployed: StackDetail, notes: Notes) -> None:

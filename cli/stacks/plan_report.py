@@ -92,6 +92,9 @@ def _service_lines(service: dict[str, Any]) -> Iterator[str]:
         number = f"{replicas['before']} -> {number}"
     yield f"{sign} {service['name']}: {number}, version {service['version']}: {_counts(service)}"
     for change in service["changes"]:
+        if change["field"] == "reruns":
+            yield "    runs again, because the files that it mounts have changed, or the command names it"
+            continue
         replaces = " (replaces replicas)" if change["replaces"] else ""
         before, after = _value(change["before"]), _value(change["after"])
         # The same text on both sides: only hidden parts differ.

@@ -18,6 +18,7 @@ from .direct_ports import publish_directly
 from .docker_networks import extend_networks
 from .host_access import prepare_access
 from .images.delivery import DeliveryOptions
+from .job_inputs import note_job_inputs
 from .mounted_settings import note_trusted_ranges
 from .options import AccessOptions
 from .project_home import load_with_project_home
@@ -65,6 +66,7 @@ def compose_document(
         publish_directly(client, name, loaded.document, deployed)
     keep_orphans(loaded.document, choice, deployed)
     note_trusted_ranges(client, loaded.document)
+    note_job_inputs(client, sources, name, loaded, choice)
     note_defaults(sources, loaded.document)
     repeat_takeover(client, name, loaded.document, deployed)
     if access.is_up and not choice.names:

@@ -29,6 +29,7 @@ from ..base.part import Part, PartContext, kept
 from ..domains.web_ports import WebPorts
 from ..replicas.details import ReplicaDetails
 from .backup_settings import complete_backups
+from .job_reruns import JobReview, repeat_jobs
 from .kept_settings import KeptSettings
 
 Read = Callable[..., StackSpec]
@@ -42,6 +43,7 @@ class ReadStack(NamedTuple):
     stack: StackSpec
     by_itself: StackSpec
     owner: PortOwner | None
+    jobs: JobReview = JobReview()
 
 
 class StackReading(Part):
@@ -74,16 +76,20 @@ class StackReading(Part):
 
         def read_with_marks(known: KnownStack) -> Promise[ReadStack]:
             settled = read_for(known) if _depends_on_history(by_itself) else settle_labels(by_itself)
-            return settled.then(lambda result: result._replace(stack=complete(result.stack, known)))
+            return settled.then(lambda result: complete(result, known))
 
-        def complete(stack: StackSpec, known: KnownStack) -> StackSpec:
+        def complete(result: ReadStack, known: KnownStack) -> ReadStack:
             stack = complete_backups(
-                stack,
+                result.stack,
                 known.services,
                 is_limited=by.stacks is not None,
                 has_older_hosts=self._settings.lacks(Rules.BACKUPS_ARE_USABLE),
             )
-            return _keep_build_marks(stack, known)
+            stack = _keep_build_marks(stack, known)
+            if self._settings.lacks(Rules.DEPLOYMENTS_CHOOSE_WHAT_RUNS):
+                return result._replace(stack=stack)
+            stack, jobs = repeat_jobs(name, stack, known)
+            return result._replace(stack=stack, jobs=jobs)
 
         return self._settings.recall_stack(name, patience_s).then(read_with_marks)
 

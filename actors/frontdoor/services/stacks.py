@@ -131,7 +131,7 @@ class Stacks(Part):
         findings = replace(findings, defaults=findings.defaults or project.find_defaults())
         deployed = adapted.then(lambda command: self._send_deployment(command, request.by, findings))
         deployed.then(lambda _: self._domains.retry_certificates(stack.services))
-        return deployed.then(lambda detail: self._add_warnings_and_notes(detail, stack))
+        return deployed.then(lambda detail: self._add_warnings_and_notes(detail, read))
 
     def _make_command(self, request: ChangeStack, read: ReadStack, project: SentProject) -> commands.PutStack:
         stack = read.stack
@@ -139,6 +139,7 @@ class Stacks(Part):
         document = self._document_to_store(request.stack, project.document, read.by_itself, variables)
         can_keep = self._door.view is None or self._sender.has_rules(commands.NEWER["PutStack.keeps"])
         has_evidence = self._sender.has_rules(Rules.SUCCESS_NEEDS_EVIDENCE)
+        may_choose = self._sender.has_rules(Rules.DEPLOYMENTS_CHOOSE_WHAT_RUNS)
         return commands.PutStack(
             name=request.stack,
             services=stack.services,
@@ -152,6 +153,9 @@ class Stacks(Part):
             like_compose=stack.like_compose,
             compose_labels=stack.compose_labels,
             inferred_restarts=stack.inferred_restarts if has_evidence else (),
+            needed_only=stack.needed_only if may_choose else (),
+            keeps_stops=request.keep_stopped and may_choose,
+            job_inputs=read.jobs.inputs,
             builds=self._select_builds(stack),
             must_run=self._select_databases(stack),
             commit=request.commit if self._sender.has_rules(Rules.RELEASES_ARE_RECORDED) else "",
@@ -220,12 +224,16 @@ class Stacks(Part):
 
         return listed.then(choose_leavers).then(send)
 
-    def _add_warnings_and_notes(self, detail: StackDetail, stack: StackSpec) -> Promise[StackDetail]:
+    def _add_warnings_and_notes(self, detail: StackDetail, read: ReadStack) -> Promise[StackDetail]:
+        stack = read.stack
+
         def answer(notes: Notes) -> StackDetail:
             warned = self._add_ports(detail) | {"warnings": list_warnings(stack.ignored)}
             stored = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in detail["services"]}
             if missing := self._reading.find_missing_settings(detail["name"], stack, stored):
                 warned["missing_settings"] = missing
+            if read.jobs.uncertain:
+                warned["uncertain_jobs"] = [*read.jobs.uncertain]
             return warned | {"notes": notes} if notes else warned
 
         return self._notes.find_notes(detail["name"], stack.services, detail["services"]).then(answer)

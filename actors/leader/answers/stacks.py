@@ -13,8 +13,11 @@ from ...problems.dangers.comparison import list_dangers
 from ...problems.dangers.proposals import propose_deployment, propose_removal, propose_service
 from ...scheduling.preview.plan_requests import CallPlanRequest, PlanRequest, ServicePlanRequest, StackPlanRequest
 from ...state.machine import ClusterState
+from ...state.specs.databases.files import is_database_server
+from ...state.specs.networking import KnownJob
 from ...state.specs.redaction import spec_view
 from ...state.specs.service import is_temporary
+from ...state.tables.services import Service, is_completed
 from ...state.values.records import StackRecord
 from .kinds import QuestionKind, Source, Value, select_page
 from .services import summarize_service
@@ -55,11 +58,28 @@ def _recall_stack(source: Source, question: Question) -> Value:
     """Return a `KnownStack`, without credentials."""
     state = source.state
     known = state.recall_stack(question.name or "")
+    services = state.service_table().of_stack(question.name or "")
+    jobs = {service.name: _describe_job(source, service) for service in services if _runs_to_completion(service)}
     return {
+        "jobs": msgspec.to_builtins(jobs),
         "networking": msgspec.to_builtins(known.networking),
         "services": {name: spec_view(spec, rules=state.rules) for name, spec in known.services.items()},
         "removed": {name: spec_view(spec, rules=state.rules) for name, spec in known.removed.items()},
     }
+
+
+def _runs_to_completion(service: Service) -> bool:
+    if service.spec.is_job:
+        return not service.spec.is_cron
+    return service.is_one_off or (is_completed(service) and not is_database_server(service.spec))
+
+
+def _describe_job(source: Source, job: Service) -> KnownJob:
+    ended_ms = None if job.placed else 0
+    if not job.placed and source.loop is not None and (ends := source.state.history(job.name, 1)):
+        age_ms = source.now_ms - ends[0].at_ms
+        ended_ms = source.loop.term.wall_ms() - age_ms
+    return KnownJob(inputs=job.inputs, is_completed=is_completed(job), ended_ms=ended_ms)
 
 
 def _read_stack_document(source: Source, question: Question) -> StoredDocument | None:

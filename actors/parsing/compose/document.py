@@ -44,7 +44,7 @@ from .places import check_places
 from .pre_start import Step, chain_steps, check_step, read_steps
 from .profiles import INACTIVE
 from .relations import Relations, replace_container_names
-from .restarts import restart_servers
+from .restarts import is_only_needed, restart_servers
 from .sent_files import SentFiles
 from .typed_values import with_field_types
 from .values import (
@@ -92,6 +92,8 @@ class StackSpec(msgspec.Struct, frozen=True, kw_only=True):
     """For this field and `like_compose`, see `PutStack`."""
     inferred_restarts: tuple[str, ...] = ()
     """The services whose restart policy is not from the document."""
+    needed_only: tuple[str, ...] = ()
+    """See `PutStack`."""
     networking: StatedNetworking = msgspec.field(default_factory=StatedNetworking)
 
 
@@ -125,15 +127,17 @@ def _read(stack: str, document: object, leaves_labels: bool, destination: Destin
     for draft in drafts.values():
         size.add(draft.fields, draft.path)
     specs = {name: reader.networking.finish_spec(draft) for name, draft in drafts.items()}
-    services = restart_servers(specs, reader.given())
+    given = reader.given()
+    services = restart_servers(specs, given)
     reader.refuse_circles(services)
     inactive = _inactive_services(stack, document)
     inactive += tuple([name for name, spec in services.items() if spec.pre_start_of in inactive])
-    built = [name for name, keys in reader.given().items() if keys.get("build")]
+    built = [name for name, keys in given.items() if keys.get("build")]
     steps = {name: spec for name, spec in services.items() if spec.pre_start_of in built}
     built += [name for name, spec in steps.items() if spec.image == services[spec.pre_start_of].image]
     assert isinstance(document, Mapping), "the reader has checked it"
     unmarked = [name for name, draft in drafts.items() if draft.get("force_update") is None]
+    inferred = [name for name, spec in services.items() if spec.restart != specs[name].restart]
     return StackSpec(
         services=tuple([(name, spec) for name, spec in services.items() if name not in inactive]),
         ignored=tuple(dict.fromkeys(reader.notes.ignored)),
@@ -143,7 +147,8 @@ def _read(stack: str, document: object, leaves_labels: bool, destination: Destin
         inactive=inactive,
         is_partial=not drafts.keys().isdisjoint(inactive),
         like_compose=read_likeness(document, by_default=reader.networking.starts_with_docker),
-        inferred_restarts=tuple([name for name, spec in services.items() if spec.restart != specs[name].restart]),
+        inferred_restarts=tuple(inferred),
+        needed_only=tuple([name for name in inferred if is_only_needed(specs[name], given[name])]),
         networking=reader.networking.stated,
         compose_labels=read_compose_labels(stack, document),
     )

@@ -17,6 +17,9 @@ FINDINGS = "x-client-findings"
 """The top-level key with which the client says what else it has found out about a project."""
 MAX_LABEL_CHARACTERS = 4_096
 MAX_BUILDS = 1_000
+MAX_INPUTS = 2_000
+"""How many files and directories of a job are compared. Reading them adds a twentieth to an unchanged `up`."""
+_Digest = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{12}\Z")]
 _ExactImage = Annotated[str, msgspec.Meta(pattern=r"^([\w.:/-]{1,255}@)?sha256:[0-9a-f]{1,64}\Z")]
 _LABELS = ("config-hash", "project.config_files", "project.working_dir", "version")
 """The labels that a client may set. The others say which project and service a container belongs to."""
@@ -66,6 +69,13 @@ class Findings(msgspec.Struct, frozen=True, kw_only=True):
     """See `PutStack`."""
     defaults: Annotated[tuple[tuple[str, str], ...], msgspec.Meta(max_length=MAX_DEFAULTS)] = ()
     """(variable, default) for the unset variables that have a default in the files."""
+    job_inputs: dict[str, Annotated[dict[_Digest, int | None], msgspec.Meta(max_length=MAX_INPUTS)]] = {}
+    """By job: the digests of the files that it mounts from the project. Where a job may have written the file, the
+    digest has the time of its last change, in milliseconds since 1970."""
+    unread_inputs: tuple[str, ...] = ()
+    """The jobs that also mount files which the client has not read."""
+    named: tuple[str, ...] = ()
+    """The services that the command names."""
 
 
 def read_findings(document: Mapping[str, object]) -> Findings:

@@ -11,6 +11,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from ...state.specs.databases.files import is_database_server
 from ...state.specs.service import ServiceSpec
 from .extensions import OURS
 
@@ -27,6 +28,11 @@ def restart_servers(specs: Mapping[str, ServiceSpec], given: Mapping[str, Mappin
         if not _has_policy(given[name]) and (serves(spec) or name in needed or given[name].get("deploy")):
             completed[name] = replace(spec, restart=replace(spec.restart, condition="on-failure"))
     return completed
+
+
+def is_only_needed(spec: ServiceSpec, given: Mapping[str, Any]) -> bool:
+    """Check whether an inferred restart policy has no other reason than that other services need this one."""
+    return not (serves(spec) or given.get("deploy") or is_database_server(spec))
 
 
 def serves(spec: ServiceSpec) -> bool:

@@ -44,6 +44,7 @@ class StackPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="s
     """The value of `Findings.ranges`, for finding the dangers of the deployment."""
     defaults: tuple[tuple[str, str], ...] = ()
     """The value of `Findings.defaults`, for finding the dangers of the deployment."""
+    keeps_stops: bool = False
 
 
 class CallPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="call"):
@@ -95,6 +96,7 @@ def commands_of(plan_request: PlanRequest, term: int) -> Iterator[c.Command]:
                 keeps_replicas=plan_request.keeps_replicas,
                 keeps=plan_request.keeps,
                 like_compose=plan_request.like_compose,
+                keeps_stops=plan_request.keeps_stops,
             )
             stacks = plan_request.stacks
             yield put if stacks is None else c.Authored(author="", command=put, stacks=stacks)

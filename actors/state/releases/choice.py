@@ -22,9 +22,9 @@ from msgspec.structs import replace
 
 from ..rules import Rules
 from ..services.commands import check_version
-from ..services.like_compose import count_stopped
 from ..services.served import has_way_back
 from ..services.stacks import check_stack_version
+from ..services.stopping import list_kept_stops
 from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import steps_of
 from ..tables.services import Service
@@ -73,7 +73,7 @@ def choose_rollback(tables: ClusterTables, request: RollbackRequest) -> Rollback
     rollback = _choose_target(tables, request)
     if tables.rules < Rules.ROLLBACKS_KEEP_STOPS:
         return rollback
-    stopped = _list_stopped(tables, rollback)
+    stopped = list_kept_stops(tables, {definition.name: definition.spec for definition in rollback.command.services})
     return rollback._replace(command=replace(rollback.command, stays_stopped=stopped, kind=request.kind))
 
 
@@ -96,29 +96,6 @@ def _choose_target(tables: ClusterTables, request: RollbackRequest) -> Rollback:
     if request.to_version is not None:
         return plan_numbered_spec(timeline, service, request.to_version)
     return _choose_for_service(timeline, service, request.to_release)
-
-
-def _list_stopped(tables: ClusterTables, rollback: Rollback) -> tuple[str, ...]:
-    """List the services that the user has stopped. A service that a release has stopped starts again."""
-    definitions = {definition.name: definition for definition in rollback.command.services}
-    displaced: list[str] = []
-    for leaver in tables.services.departing():
-        assert leaver.departure is not None
-        displaced += leaver.departure.displaced
-    stopped = []
-    for name in definitions:
-        service = tables.services.find(name)
-        if service is not None and not service.has_made_way and name not in displaced and _is_stopped(tables, service):
-            stopped.append(name)
-    # A job only runs for a moment, and the services that wait for it could not return without it.
-    running = [definition.spec for name, definition in definitions.items() if name not in stopped]
-    awaited = [name for spec in running for name, condition in spec.depends_on.items() if condition == "completed"]
-    return tuple([name for name in stopped if name not in awaited])
-
-
-def _is_stopped(tables: ClusterTables, service: Service) -> bool:
-    """Check whether a service was stopped, or all of its containers were stopped with Docker."""
-    return service.is_stopped or 0 < service.replicas <= count_stopped(tables, service)
 
 
 def _with_rejections(

@@ -323,6 +323,8 @@ def _keep_present_settings(timeline: Timeline, versions: Versions) -> dict[str, 
         spec = _without_expired_dependencies(timeline, _with_copies(version.spec, copies))
         if name in running and spec.backups:
             spec = replace(spec, backups=keep_backup_additions(spec.backups, running[name].spec.backups))
+        if name in running:
+            spec = replace(spec, reruns=running[name].spec.reruns)  # Mounted files are not rolled back.
         if name in running and _has_current_build(timeline, name, version):
             spec = replace(spec, force_update=running[name].spec.force_update)
         kept[name] = replace(version, spec=spec)

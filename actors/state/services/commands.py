@@ -50,7 +50,7 @@ from .order import older_order
 from .order.admitted import admit_if_alone
 from .order.withdrawals import withdraw_if_rolled_back
 from .outcomes import record_outcome
-from .retries import retry_failures
+from .retries import is_mere_rerun, retry_failures
 from .single_restarts import is_held, restart_held_replicas, restart_replica
 from .standby_checks import check_standbys
 from .starts.evidence import prepare_deployment
@@ -118,8 +118,9 @@ def put_accepted(
     if tables.rules >= Rules.WRITERS_ARE_CHECKED and (stack or spec.volumes != service.spec.volumes):
         service.stack = stack or service.stack
         declare_volumes(tables, change, service, spec)
+    is_restored = bool(stack) and not command.looks_up
     if service.version and service.spec == spec and not is_scaled:
-        if not (tables.rules and command.scales):
+        if not (tables.rules and command.scales) and not (is_restored and is_mere_rerun(service)):
             updates.go_on(service, change, tables.clock_ms)
             if tables.rules >= Rules.DEPLOYMENTS_RETRY:
                 service.set_restarts(restarts.retried(service.restarts, tables.clock_ms))
@@ -136,8 +137,7 @@ def put_accepted(
     # Exposed ports are not in the template, which would have changed with the first version that knew them.
     only_exposes = service.like_compose and spec.expose != service.spec.expose and is_same_template(service.spec, spec)
     template, is_scaling = service.template, command.scales or _only_scales(service.spec, spec)
-    is_restored = bool(stack) and not command.looks_up  # A rollback comes with its images.
-    image = "" if is_restored else choose_kept_image(tables, service, command)
+    image = "" if is_restored else choose_kept_image(tables, service, command)  # A rollback comes with its images.
     set_spec(tables, change, service, spec, scales=command.scales, kept_image=image)
     if service.template == template and not is_scaling:
         retry_failures(tables, change, service)

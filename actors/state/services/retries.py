@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ..rules import Rules
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
@@ -24,6 +26,14 @@ def retry_failures(tables: ClusterTables, change: Change, service: Service) -> b
     service.recent = b""
     tables.services.settle(service)
     return True
+
+
+def is_mere_rerun(job: Service) -> bool:
+    """Check whether a job only differs from its previous version by the files that it mounts. A rollback does not
+    retry it, because the files would be the same."""
+    if job.previous is None or job.previous[1].reruns == job.spec.reruns:
+        return False
+    return replace(job.previous[1], reruns=job.spec.reruns) == job.spec
 
 
 def start_completed(tables: ClusterTables, service: Service) -> bool:

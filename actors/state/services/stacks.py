@@ -22,10 +22,12 @@ from .copy_checks import check_copied_once
 from .joint_restarts import free_swapped_ports, leave_docker_networks
 from .kept_images import keep_build
 from .like_compose import tell_hosts
+from .one_offs import looks_like_one_off
 from .pre_start import list_blocked_steps, list_kept_steps, renew_together
 from .retries import start_completed
 from .running_jobs import select_runs
 from .standby_checks import check_standbys
+from .stopping import list_kept_stops, stop_replicas
 
 
 def put_stack(
@@ -37,6 +39,9 @@ def put_stack(
     command = replace(command, keeps=command.keeps + list_kept_steps(before, command.keeps))
     _check(tables, before, command)
     templates = {service.name: service.template for service in before}
+    one_offs = [old.name for old in before if old.name in command.needed_only and looks_like_one_off(tables, old)]
+    if command.keeps_stops:
+        stays_stopped = list_kept_stops(tables, dict(command.services))
     store_networking(tables, requested)
     named = [name for name, _ in command.services]
     staying = {*named, *command.keeps}
@@ -73,6 +78,10 @@ def put_stack(
         keep_build(tables, change, service, command)
         if command.looks_up:  # A rollback has no document.
             service.has_inferred_restart = name in command.inferred_restarts
+            service.is_one_off = name in one_offs
+            service.inputs = command.job_inputs.get(name, service.inputs)
+        if command.keeps_stops and name in stays_stopped:
+            stop_replicas(tables, change, service)  # If only its containers were stopped, its update would never end.
         if name in command.must_run:
             is_changed |= start_completed(tables, service)
         if service.rerun == "due":

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import msgspec
 
 from ..rules import Rules
+from ..specs.service import ServiceSpec
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, desired, has_failed
 from ..values.changes import Change
 from ..values.records import Refused
 from . import updates
-from .like_compose import forget_stops
+from .like_compose import count_stopped, forget_stops
 from .order.older_order import may_skip_jobs
 from .served import remember_if_served
 
@@ -62,6 +65,28 @@ def check_may_start(service: Service) -> None:
     if service.has_made_way:
         advice = "roll back the whole stack, or put the service back into its file"
         raise Refused("invalid", f"{service.name} was stopped for its successor; to run it again, {advice}")
+
+
+def list_kept_stops(tables: ClusterTables, specs: Mapping[str, ServiceSpec]) -> tuple[str, ...]:
+    """List those of these services that the user has stopped. A service that a release has stopped starts again."""
+    displaced: list[str] = []
+    for leaver in tables.services.departing():
+        assert leaver.departure is not None
+        displaced += leaver.departure.displaced
+    stopped = []
+    for name in specs:
+        service = tables.services.find(name)
+        if service is not None and not service.has_made_way and name not in displaced and _is_stopped(tables, service):
+            stopped.append(name)
+    # A job only runs for a moment, and the services that wait for it could not be updated without it.
+    running = [spec for name, spec in specs.items() if name not in stopped]
+    awaited = [name for spec in running for name, condition in spec.depends_on.items() if condition == "completed"]
+    return tuple([name for name in stopped if name not in awaited])
+
+
+def _is_stopped(tables: ClusterTables, service: Service) -> bool:
+    """Check whether a service was stopped, or all of its containers were stopped with Docker."""
+    return service.is_stopped or 0 < service.replicas <= count_stopped(tables, service)
 
 
 def _set_replicas(tables: ClusterTables, change: Change, service: Service, replicas: int) -> None:

@@ -21,7 +21,7 @@ LONGEST_S = 86_400
 _OWN = (
     *("command", "entrypoint", "tty", "stdin_open", "healthcheck", "stop_signal", "stop_grace_period_s"),
     *("ports", "hostname", "container_name", "container_labels", "networks"),
-    *("engine_options", "force_update", "cluster", "standbys"),
+    *("engine_options", "force_update", "cluster", "standbys", "reruns"),
 )
 """The fields of the template that a temporary service does not copy from its source: the fields about the program, and
 the fields by which clients or other programs would find it."""

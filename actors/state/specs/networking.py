@@ -28,14 +28,25 @@ class StackNetworking(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
     """The services from that time that are not in Docker's bridge, although their file may ask for it."""
 
 
+class KnownJob(msgspec.Struct, frozen=True, kw_only=True):
+    """A service that runs to completion. `inputs` is `Service.inputs`."""
+
+    inputs: str = ""
+    is_completed: bool = False
+    ended_ms: int | None = None
+    """When its last run ended, in milliseconds since 1970. None while it runs, and 0 if it has never run."""
+
+
 class KnownStack(msgspec.Struct, frozen=True, kw_only=True):
-    """All that the ports and networks of a deployment depend on, beside its file. `removed` has the oldest first."""
+    """All that a deployment depends on, beside its file. `removed` has the oldest first."""
 
     networking: StackNetworking | None = None
     services: dict[str, ServiceSpec] = {}
     removed: dict[str, ServiceSpec] = {}
     stores_networking: bool = True
     """False under rules 17, which only have the specs."""
+    jobs: dict[str, KnownJob] = {}
+    """Only the leader's answer has them, because only the leader knows the time of day."""
 
     def last_spec(self, name: str) -> ServiceSpec | None:
         return self.services.get(name) or self.removed.get(name)

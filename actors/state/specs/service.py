@@ -416,6 +416,9 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     present choice (`port_publishers.py`)."""
     pre_start_of: str = ""
     """The service that depends on this job as one of its `pre_start` steps (`state/services/pre_start.py`)."""
+    reruns: Annotated[int, between(0, 2**53)] = 0
+    """How often a deployment has repeated this job although its spec was the same (`frontdoor/services/job_reruns.py`).
+    Deployments and rollbacks keep the number."""
 
     @property
     def is_cron(self) -> bool:
@@ -456,6 +459,7 @@ TEMPLATE = (
     "engine_options",
     "container_name",
     "standbys",
+    "reruns",
 )
 """The fields from which a replica is created. Changing them replaces the replicas, changing others does not."""
 LOADS = ("simulate.usage", "simulate.demand")
@@ -489,6 +493,7 @@ NEWER_IN_SPECS = {
     "VolumeBackup.before_release": Rules.RELEASES_WAIT_FOR_BACKUPS,
     **needing(Rules.BACKUPS_ARE_USABLE, "VolumeBackup.project_path", "VolumeBackup.never_pause"),
     "VolumeBackup.required_for_release": Rules.BACKUPS_CAN_BE_REQUIRED,
+    "ServiceSpec.reruns": Rules.DEPLOYMENTS_CHOOSE_WHAT_RUNS,
 }
 """The version of the rules (`commands.RULES`) that each newer part of a spec needs. A spec that uses such a part waits
 until all hosts know that version."""

@@ -115,6 +115,8 @@ NEWER: dict[str, Rules] = {
     **needing(Rules.RELEASES_WAIT_FOR_BACKUPS, "DecideReleaseBackups", "ReleaseBackup", "Snapshot.release"),
     **needing(Rules.RELEASES_WAIT_FOR_BACKUPS, "PutStack.backup_within_s", "PutService.backup_within_s"),
     **needing(Rules.RELEASES_WAIT_FOR_BACKUPS, "StartBackupJob.release", "StartBackupJob.skips_before"),
+    **needing(Rules.DEPLOYMENTS_CHOOSE_WHAT_RUNS, "PutStack.needed_only", "PutStack.keeps_stops"),
+    "PutStack.job_inputs": Rules.DEPLOYMENTS_CHOOSE_WHAT_RUNS,
     **needing(Rules.VERSIONS_ARE_ADMITTED, "ServicePlan.admits", "Leaver.stays_for", "Departure.stays_for"),
     **needing(Rules.RESTORES_HAVE_STEPS, "StartBackupJob.follows_restore", "Snapshot.follows_restore"),
     **needing(Rules.RESTORES_HAVE_STEPS, "Snapshot.no_copy_reason", "Snapshot.follows_repair"),
@@ -511,6 +513,12 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     """Maps the name of each image that the client has built to the exact image, as a host would pin it."""
     must_run: tuple[str, ...] = ()
     """The services whose replicas start again if they have exited with code 0."""
+    needed_only: tuple[str, ...] = ()
+    """Those of the `inferred_restarts` whose only reason is that others depend on them."""
+    keeps_stops: bool = False
+    """Whether the services that a user has stopped stay stopped."""
+    job_inputs: dict[str, str] = {}
+    """The new `Service.inputs`, by job."""
 
 
 class RestoreRelease(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="restore-release"):

@@ -78,7 +78,12 @@ export const actionsOn = (cluster) => {
     deployStack: (name, sent, version) =>
       own(
         { stack: name },
-        json('PUT', at(`/stacks/${encodeURIComponent(name)}?version=${version}`), sent, `Stack ${name} deployed`),
+        json(
+          'PUT',
+          at(`/stacks/${encodeURIComponent(name)}?version=${version}&keep_stopped=true`),
+          sent,
+          `Stack ${name} deployed`,
+        ),
       ),
     rollBackStack: (name, version, body) =>
       followed(

@@ -98,7 +98,7 @@ export class Deployment {
       try {
         plan = await ask(`/clusters/${cluster}/plan`, {
           method: 'POST',
-          body: { stack: { name: name || 'stack', ...this.#sent } },
+          body: { stack: { name: name || 'stack', keep_stopped: true, ...this.#sent } },
         });
       } catch (error) {
         problem = [error.message, error.hint].filter(Boolean).join('; ');

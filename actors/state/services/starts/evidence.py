@@ -109,8 +109,9 @@ def has_failed_first_start(service: Service | ServiceRecord) -> bool:
 
 def without_hiding_restart(service: Service, policy: RestartPolicy) -> RestartPolicy:
     """Turn off an inferred restart policy if the first start has failed, because a second start would skip the
-    import."""
-    if service.has_inferred_restart and service.is_first_start and has_failed_first_start(service):
+    import. A one-off task is not restarted either."""
+    has_failed_import = service.is_first_start and has_failed_first_start(service)
+    if service.has_inferred_restart and (has_failed_import or service.is_one_off):
         return replace(policy, condition="none")
     return policy
 

@@ -1,0 +1,23 @@
+"""Recognises a migration that others name in the short form of `depends_on`, so that it is not taken for a server.
+
+Such a service has an inferred restart policy (`parsing/compose/restarts.py`). Once it has exited with code 0 by itself,
+its later versions are not restarted, because a migration that fails halfway would change its data again and again.
+"""
+
+from __future__ import annotations
+
+from ..tables import exit_history
+from ..tables.cluster_tables import ClusterTables
+from ..tables.services import Service
+from ..values.task_states import TaskState
+
+MAX_RUN_MS = 300_000
+"""If a deployment finds a service that has been running for longer, the service has become a server."""
+
+
+def looks_like_one_off(tables: ClusterTables, service: Service) -> bool:
+    """Judge a service by its past, just before a deployment changes it. A failed run does not undo the judgement."""
+    if running := tables.replicas_of(service).running():
+        return service.is_one_off and tables.clock_ms - running.first_change_ms() < MAX_RUN_MS
+    last_ends = exit_history.newest(service.history, 1)
+    return service.is_one_off or any(end.state == TaskState.COMPLETE for end in last_ends)

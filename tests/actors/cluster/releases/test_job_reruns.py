@@ -1,0 +1,149 @@
+"""A deployment repeats a job whose files have changed or that it names, and a one-off task that fails runs once."""
+
+from __future__ import annotations
+
+import pytest
+from released_shop import released_shop
+
+from raftyard.actors import requests as r
+from raftyard.actors.frontdoor.services.job_reruns import repeat_jobs
+from raftyard.actors.parsing.compose.document import read_stack
+from raftyard.actors.parsing.compose.like_compose import FINDINGS
+from raftyard.actors.state.specs.networking import KnownJob, KnownStack
+from raftyard.actors.state.specs.service import ServiceSpec
+
+pytestmark = pytest.mark.slow
+
+FIRST, SECOND, OUTPUT = "a" * 12, "b" * 12, "c" * 12
+
+
+@pytest.fixture
+def shop():
+    with released_shop() as shop:
+        yield shop
+
+
+def describe(shop, release, **findings):
+    """The job has a fixed image, like Flyway."""
+    services = shop.services(release) | {"migrate": shop.services(1)["migrate"]}
+    return {"services": services, "x-raftyard": {"like_compose": True}, FINDINGS: findings}
+
+
+def begin(shop, release, files=None, **findings):
+    inputs = {} if files is None else {"migrate": files}
+    return shop.sim.ask(r.ChangeStack(stack="shop", body=describe(shop, release, job_inputs=inputs, **findings)), "up")
+
+
+def deploy(shop, release, files=None, **findings):
+    deployed = begin(shop, release, files, **findings)
+    assert shop.follow(deployed)["state"] == "succeeded"
+    return deployed
+
+
+def now_ms(shop):
+    return shop.sim.system.wall_ns // 1_000_000
+
+
+def test_a_new_file_runs_the_job_before_the_new_code(shop):
+    first = deploy(shop, 1, {FIRST: None})
+    assert deploy(shop, 1, {FIRST: None})["version"] == first["version"]
+    document = describe(shop, 2, job_inputs={"migrate": {SECOND: None}})
+    plan = shop.sim.ask(r.DescribePlan(body={"stack": {"name": "shop", "document": document}}), "plan")
+    [job] = [service for service in plan["services"] if service["name"] == "shop_migrate"]
+    assert [change["field"] for change in job["changes"]] == ["reruns"]
+
+    task = shop.next_task()
+    deploy(shop, 2, {SECOND: None})
+    assert [start for start in shop.started_since(task) if start[0] != "worker"] == [("migrate", 1), ("web", 2)]
+
+    deploy(shop, 3)  # As from the dashboard, which sees no files.
+    deploy(shop, 3, {SECOND: None})
+    assert shop.migrations == [1, 1]
+
+
+def test_a_job_is_not_repeated_for_its_own_output(shop):
+    deployed = begin(shop, 1, {FIRST: 0})
+    shop.wait(0.5)
+    output = {OUTPUT: now_ms(shop)}
+    assert begin(shop, 1, {FIRST: 0} | output)["uncertain_jobs"] == ["shop_migrate"]
+    shop.follow(deployed)
+    shop.wait(2)
+
+    deploy(shop, 2, {FIRST: now_ms(shop)} | output)  # The input has only been touched.
+    assert shop.migrations == [1]
+    deploy(shop, 2, {FIRST: 0, SECOND: now_ms(shop)} | output)
+    assert shop.migrations == [1, 1]
+
+
+def test_without_a_record_the_job_only_runs_if_it_is_named_alone(shop):
+    deploy(shop, 1)
+    assert deploy(shop, 2, {FIRST: None})["uncertain_jobs"] == ["shop_migrate"]
+    assert "uncertain_jobs" not in deploy(shop, 2, {FIRST: None}, named=["migrate", "web"])
+    assert deploy(shop, 2, unread_inputs=["migrate"])["uncertain_jobs"] == ["shop_migrate"]
+    assert shop.migrations == [1]
+    deploy(shop, 2, {FIRST: None}, named=["migrate"])
+    assert shop.migrations == [1, 1]
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_files_alone_never_repeat_a_job_in_a_rollback(shop, fails):
+    deploy(shop, 1, {FIRST: None})
+    deployed = begin(shop, 2, {SECOND: None})
+    shop.sim.pass_until(shop.sim.now_ns + 10**10, lambda: bool(shop.running("migrate")))
+    shop.wait(0.25)
+    shop.end("migrate", int(fails))
+    assert shop.follow(deployed)["state"] == ("failed" if fails else "succeeded")
+
+    assert shop.roll_back()["state"] == "succeeded"
+    assert (shop.migrations, shop.running("web"), shop.running("worker")) == ([1, 1], {1}, {1})
+
+
+def test_a_rerun_that_was_withdrawn_is_made_up_for():
+    def count_reruns(deployed_reruns):
+        stack = read_stack("shop", {"services": {"job": {"image": "a"}}, FINDINGS: {"job_inputs": {"job": files}}})
+        spec = ServiceSpec(reruns=deployed_reruns)
+        known = KnownStack(services={"shop_job": spec}, jobs={"shop_job": KnownJob(inputs=f"1 {FIRST}")})
+        return dict(repeat_jobs("shop", stack, known)[0].services)["shop_job"].reruns
+
+    files = {FIRST: None}
+    assert (count_reruns(0), count_reruns(1)) == (1, 1)
+
+
+def with_short_form(shop, release, exit_code, **keys):
+    simulate = {"simulate": {"run_s": 8, "exit_code": exit_code}}
+    migrate = {"image": f"shop:{release}", "x-raftyard": simulate, **keys}
+    return {"migrate": migrate, "web": shop.services(release)["web"] | {"depends_on": ["migrate"]}}
+
+
+def test_a_migration_in_the_short_form_fails_once_in_each_release(shop):
+    for release, exit_code in ((1, 0), (2, 1), (3, 1)):
+        shop.deploy(with_short_form(shop, release, exit_code))
+        shop.wait(25)
+    assert shop.migrations == [1, 2, 3]
+    [problem] = shop.problems()
+    assert problem["kind"] == "exited" and "condition: service_completed_successfully" in problem["reason"]
+
+
+@pytest.mark.parametrize(
+    ("first_exit_code", "keys"), [(1, {}), (0, {"expose": [80]}), (0, {"restart": "on-failure"})], ids=str
+)
+def test_other_services_are_still_restarted(shop, first_exit_code, keys):
+    for release, exit_code in ((1, first_exit_code), (2, 1)):
+        shop.deploy(with_short_form(shop, release, exit_code, **keys))
+        shop.wait(25)
+    assert shop.migrations.count(2) > 1
+
+
+@pytest.mark.parametrize("keeps", [True, False])
+def test_a_deployment_can_keep_a_service_stopped(shop, keeps):
+    shop.release(1)
+    shop.sim.ask(r.StopService(service="shop_worker"), "stop")
+    shop.wait(2)
+    document = describe(shop, 2)
+    body = {"stack": {"name": "shop", "document": document, "keep_stopped": keeps}}
+    planned = {service["name"]: service for service in shop.sim.ask(r.DescribePlan(body=body), "plan")["services"]}
+    assert planned["shop_worker"]["replicas"]["after"] == (0 if keeps else 1)
+
+    deployed = shop.sim.ask(r.ChangeStack(stack="shop", body=document, keep_stopped=keeps), "save")
+    assert shop.follow(deployed)["state"] == "succeeded"
+    assert (shop.running("web"), shop.running("worker")) == ({2}, set() if keeps else {2})
