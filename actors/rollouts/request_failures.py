@@ -25,6 +25,8 @@ ENDS_S = 20.0
 """After this time without a failure, requests no longer count as failing, even if no requests have arrived since."""
 LATEST_S = 1.5
 """Samples younger than this count as current."""
+MAX_START_S = 120.0
+"""How long a dependency may take to listen before the errors of the site in front of it count anyway."""
 
 
 class PathCounts(NamedTuple):
@@ -147,6 +149,22 @@ def judge_release(new: Iterable[Sample], old: Iterable[Sample]) -> Judgement:
             return Judgement()
         return Judgement(_describe_failures(failures), may_be_warming_up=_mostly_fail(_take_requests(new[::-1])))
     return Judgement(is_in_doubt=may_be_down or _has_begun_to_fail(new) or _keeps_visitors_waiting(new))
+
+
+def judge_dependency(
+    since: Iterable[Sample], before: Iterable[Sample], *, running_s: float, ready_s: float | None
+) -> Judgement:
+    """Compare what the visitors of an unchanged site get since the update of its dependency began, and what they got
+    before. The new version has been running for `running_s`, and ready for `ready_s`, if it is known to be ready."""
+    # A sample reaches back, and may have the errors of the replacement.
+    counted_s = (running_s if ready_s is None else ready_s) - LATEST_S
+    judgement = judge_release([sample for sample in since if sample.age_s < counted_s], before)
+    if judgement.failure and ready_s is None and running_s < MAX_START_S:
+        return Judgement(is_in_doubt=True)
+    # Until a sample counts, the update must not end while requests fail.
+    if running_s and counted_s < LATEST_S and not judgement.failure:
+        return Judgement(is_in_doubt=_has_begun_to_fail(sorted(since)))
+    return judgement
 
 
 # -- whether most requests fail. From here on, the latest sample comes first.

@@ -7,13 +7,22 @@ from typing import NamedTuple
 
 from ...leader.answers.rollouts import RELEASES, Release
 from ...messages import NOBODY, PORT_PUBLISHER, AskAnswerCounts, LeaderView
-from ...rollouts.request_failures import Sample, advise_on_failures, judge_release, read_sample
+from ...rollouts.request_failures import (
+    LATEST_S,
+    Judgement,
+    Sample,
+    advise_on_failures,
+    judge_dependency,
+    judge_release,
+    read_sample,
+)
 from ...state.rules import Rules
 from ...state.values.commands import Command, FailUpdate, HoldUpdate, JudgeHandover
 from ...state.values.records import StateEvent
 from ...system import Promise
-from ..base.part import Part, PartContext
+from ..base.part import Part, PartContext, kept
 from ..base.questions import Answers
+from ..replicas.details import ReplicaDetails
 
 CHECK_S = 0.25
 ANSWER_S = 0.5
@@ -34,9 +43,14 @@ class ReleaseChecks(Part):
     """Compares the responses of the old and the new version of a service. It only runs on the leader's host, and only
     during updates. `cluster` is the name by which the proxies know this cluster."""
 
-    def __init__(self, shared: PartContext, cluster: str) -> None:
+    def __init__(self, shared: PartContext, cluster: str, replicas: ReplicaDetails) -> None:
         super().__init__(shared)
-        self._cluster = cluster
+        self._cluster, self._replicas = cluster, replicas
+        self._first_seen: dict[tuple[str, int], float] = {}
+        """When each update was first seen, by service and template. The start that the log records is too early if the
+        cluster was idle."""
+        self._listening_since: dict[tuple[str, int], float] = {}
+        """When the new versions behind sites were first seen to listen, by service and template."""
         self._is_checking = False
         self._may_have_releases = False
         self._term = 0
@@ -72,20 +86,52 @@ class ReleaseChecks(Part):
         self._questions.ask_leader(RELEASES()).then(self._ask_proxies).on_settled(checked)
 
     def _ask_proxies(self, releases: list[Release]) -> Promise[None] | None:
+        now_s, updates = self._door.context.now(), [(release["service"], release["new"]) for release in releases]
+        self._first_seen = {update: self._first_seen.get(update, now_s) for update in updates}
         if not releases:
             return None
         self._may_have_releases = True
 
         def compare(samples: Samples) -> None:
+            judged: dict[tuple[str, ...], list[tuple[Release, Judgement]]] = {}
             for release in releases:
-                new = samples.of_version[release["number"], release["new"]]
-                old = samples.of_version[_name_old_version(release)]
-                self._steer_release(release, new, old, is_complete=samples.is_complete)
+                subject = (release["service"], *release.get("predecessor", ())[:1])
+                judged.setdefault(subject, []).append((release, self._judge(release, samples)))
+            for judgements in judged.values():
+                release, worst = max(judgements, key=lambda pair: (bool(pair[1].failure), pair[1].is_in_doubt))
+                self._steer_release(release, worst, is_complete=samples.is_complete)
 
-        versions = [(release["number"], release["new"]) for release in releases]
-        versions += map(_name_old_version, releases)
+        versions = [version for release in releases for version in _name_versions(release)]
         canaries = [release["service"] for release in releases if release.get("awaits_canary")]
-        return self.collect_samples(versions, canaries).then(compare)
+        return self._note_listeners(releases).then(lambda _: self.collect_samples(versions, canaries)).then(compare)
+
+    def _note_listeners(self, releases: list[Release]) -> Promise[None]:
+        """Ask the engines whether the new versions behind sites listen. Without a health check, nothing else shows that
+        they are ready."""
+        running = [release for release in releases if "site" in release and release["site"]["running_s"]]
+        versions = [(release["service"], release["new"]) for release in running if not release.get("has_check")]
+        self._listening_since = {key: since for key, since in self._listening_since.items() if key in versions}
+        silent = [version for version in versions if version not in self._listening_since]
+
+        def note(listening: dict[str, bool]) -> None:
+            for name, template in silent:
+                if listening.get(name):
+                    self._listening_since[name, template] = self._door.context.now()
+
+        return self._replicas.find_listening(tuple([name for name, _ in silent])).then(note) if silent else kept(None)
+
+    def _judge(self, release: Release, samples: Samples) -> Judgement:
+        new, old = [samples.of_version[version] for version in _name_versions(release)]
+        new = [sample for sample in new if sample.age_s < release["age_s"]]
+        if "site" not in release:
+            return judge_release(new, old)
+        site, update, now_s = release["site"], (release["service"], release["new"]), self._door.context.now()
+        ready_s: float | None = site["running_s"]
+        if not release.get("has_check"):
+            ready_s = now_s - self._listening_since[update] if update in self._listening_since else None
+        before = [sample for sample in old if sample.age_s >= now_s - self._first_seen[update] + LATEST_S]
+        judgement = judge_dependency(new, before, running_s=site["running_s"], ready_s=ready_s)
+        return judgement._replace(failure=judgement.failure and f"behind {site['name']}, {judgement.failure}")
 
     def collect_samples(self, versions: Sequence[tuple[int, int]], canaries: Sequence[str] = ()) -> Promise[Samples]:
         """Ask the proxies of all hosts which responses these versions gave to visitors. `canaries` are the services
@@ -113,9 +159,8 @@ class ReleaseChecks(Part):
 
         return self._questions.ask_actors(publishers | {"": PORT_PUBLISHER}, message, ANSWER_S).then(read)
 
-    def _steer_release(self, release: Release, new: list[Sample], old: list[Sample], *, is_complete: bool) -> None:
+    def _steer_release(self, release: Release, judgement: Judgement, *, is_complete: bool) -> None:
         """Fail, hold or release an update. `is_complete`: whether all hosts have sent their samples."""
-        judgement = judge_release([sample for sample in new if sample.age_s < release["age_s"]], old)
         held_ms = release["held_until_ms"] - release["now_ms"]
         if judgement.failure:
             advice = advise_on_failures(may_be_warming_up=judgement.may_be_warming_up and not release.get("has_check"))
@@ -127,9 +172,13 @@ class ReleaseChecks(Part):
             self._sender.change(_make_hold(release, 0), NOBODY)
 
 
-def _name_old_version(release: Release) -> tuple[int, int]:
+def _name_versions(release: Release) -> tuple[tuple[int, int], tuple[int, int]]:
+    """Name the versions that have answered the visitors since the update began, and before."""
+    if "site" in release:
+        number, template = release["site"]["version"]
+        return (number, template), (number, template)
     _, number = release.get("predecessor", ("", release["number"]))
-    return number, release["old"]
+    return (release["number"], release["new"]), (number, release["old"])
 
 
 def _make_failure(release: Release, reason: str) -> Command:

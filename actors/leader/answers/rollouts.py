@@ -41,6 +41,16 @@ WITHOUT_ROLLBACK = "without-rollback"
 failure."""
 
 
+class SiteInFront(TypedDict):
+    """An unchanged site by whose visitors the update of one of its dependencies is judged."""
+
+    name: str
+    version: tuple[int, int]
+    """As proxies know it."""
+    running_s: float
+    """For how long all replicas of its dependencies have been new and running. 0 while some are being replaced."""
+
+
 class Release(TypedDict):
     """An update from the template `old` to `new`, which began `age_s` ago. Other times are on the cluster clock.
 
@@ -59,6 +69,7 @@ class Release(TypedDict):
     awaits_canary: NotRequired[bool]
     predecessor: NotRequired[tuple[str, int]]
     """For a renamed service, the name and number of the leaving service. `old` is then that service's template."""
+    site: NotRequired[SiteInFront]
 
 
 def encode_changes(services: Iterable[ChangedService]) -> tuple[str, ...]:
@@ -345,10 +356,17 @@ def _is_judged_as_heir(service: Service) -> bool:
     return not has_way_back and is_judged(service.spec.update.max_failure_ratio)
 
 
-def _list_updates(source: Source) -> list[Release]:
-    """List the updates whose answers to clients can be compared with the answers of the version that ran before."""
-    return [
-        {
+def _list_updates(source: Source) -> Iterator[Release]:
+    """List the updates whose answers to clients can be compared with the answers of the version that ran before. The
+    clients are their own, or those of the sites that depend on them."""
+    sites: dict[str, dict[str, list[SiteInFront]]] = {}
+    for service in source.state.service_table().unsettled():
+        update = service.update
+        if update is None or service.previous is None or update.state != "updating" or not update.previous_ran:
+            continue
+        if update.message or update.restored_version is not None or not _is_judged(service):
+            continue
+        release: Release = {
             "service": service.name,
             "number": service.data_number,
             "new": service.template,
@@ -359,12 +377,49 @@ def _list_updates(source: Source) -> list[Release]:
             "has_check": service.spec.has_health_check,
             "awaits_canary": _awaits_canary(source, service),
         }
-        for service in source.state.service_table().unsettled()
-        if (update := service.update) is not None and service.previous is not None
-        if update.state == "updating" and update.previous_ran and not update.message
-        if update.restored_version is None and is_judged(service.spec.update.max_failure_ratio)
-        if service.spec.ports or service.spec.domains
-    ]
+        if _has_visitors(service):
+            yield release
+        if service.stack and not service.spec.is_job:
+            if service.stack not in sites:
+                sites[service.stack] = _map_sites_in_front(source, service.stack)
+            for site in sites[service.stack].get(service.name, ()):
+                yield release | {"site": site}
+
+
+def _map_sites_in_front(source: Source, stack: str) -> dict[str, list[SiteInFront]]:
+    """List the unchanged sites of a stack, by each of their dependencies that is being replaced."""
+    table = source.state.service_table()
+    sites: dict[str, list[SiteInFront]] = {}
+    for site in table.of_stack(stack):
+        if not _has_visitors(site) or not _is_judged(site) or _is_being_replaced(site):
+            continue
+        replaced = [needed for needed in list_with_dependencies(table, site) if _is_being_replaced(needed)]
+        running_s = min([_measure_running_s(source, needed) for needed in replaced], default=0.0)
+        in_front = SiteInFront(name=site.name, version=(site.data_number, site.template), running_s=running_s)
+        for needed in replaced:
+            sites.setdefault(needed.name, []).append(in_front)
+    return sites
+
+
+def _measure_running_s(source: Source, service: Service) -> float:
+    """Return for how long all replicas of a service have been new and running."""
+    replicas = source.state.desired_tasks(service.name)
+    new = replicas.of_version(service.template).running()
+    if service.spec.is_job or not new or len(new) < max(len(replicas), service.replicas):
+        return 0.0
+    return (source.now_ms - new.last_change_ms(0)) / 1_000
+
+
+def _is_being_replaced(service: Service) -> bool:
+    return service.update is not None and service.update.is_active
+
+
+def _has_visitors(service: Service) -> bool:
+    return bool(service.spec.ports or service.spec.domains)
+
+
+def _is_judged(service: Service) -> bool:
+    return is_judged(service.spec.update.max_failure_ratio)
 
 
 def _awaits_canary(source: Source, service: Service) -> bool:

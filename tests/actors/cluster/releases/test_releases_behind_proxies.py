@@ -1,0 +1,70 @@
+"""The update of a service without visitors is judged by the visitors of the unchanged site in front of it."""
+
+from __future__ import annotations
+
+import pytest
+from released_shop import released_shop
+
+from raftyard.actors.requests import DescribeReleases
+from raftyard.actors.rollouts.request_failures import Sample, judge_dependency
+
+WORKED = [Sample(age_s, good=10) for age_s in range(200, 205)]
+
+
+@pytest.mark.parametrize(
+    ("seconds", "running_s", "ready_s", "expected"),
+    [
+        pytest.param("XXXXXXXX", 6, 6, "fails", id="broken"),
+        pytest.param("XXXXXXXX", 0, 0, "", id="being replaced"),
+        pytest.param("XXXXXXXX", 1, 1, "doubt", id="just ready"),
+        pytest.param("XXXXX...", 4, 4, "", id="errors of the replacement"),
+        pytest.param("XXXXXXXX", 60, None, "doubt", id="still starting"),
+        pytest.param("XXXXXXXX", 60, 1, "doubt", id="has just begun to listen"),
+        pytest.param("XXXXXXXX", 130, None, "fails", id="never listens"),
+        pytest.param("........", 6, None, "", id="needs no port"),
+    ],
+)
+def test_only_errors_after_the_dependency_is_ready_count(seconds, running_s, ready_s, expected):
+    counts = {".": (10, 0), "X": (0, 10)}
+    since = [Sample(age_s, *counts[sign]) for age_s, sign in enumerate(reversed(seconds))]
+    judgement = judge_dependency(since, WORKED, running_s=running_s, ready_s=ready_s)
+    assert ("fails" if judgement.failure else "doubt" if judgement.is_in_doubt else "") == expected
+
+
+def release_api(shop, release, *, breaks_site, depends_on=("api",), ratio=0):
+    """Deploy the unchanged site `web` with a new `api`, and return the verdict."""
+    api = {"image": f"shop:{release}", "healthcheck": {"test": "true", "interval": "500ms"}}
+    api["deploy"] = {"update_config": {"monitor": "2s", "max_failure_ratio": ratio}}
+    flaw = shop.flaws.get(1, "")
+    web = shop.services(1)["web"] | {"depends_on": [*depends_on]}
+    shop.flaws[1] = "errors" if breaks_site else flaw
+    return shop.follow(shop.deploy({"api": api, "web": web}))
+
+
+@pytest.fixture
+def shop():
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        yield shop
+
+
+@pytest.mark.slow
+def test_a_dependency_that_breaks_the_site_fails_its_release_and_is_rolled_back(shop):
+    release_api(shop, 1, breaks_site=False)
+    assert release_api(shop, 2, breaks_site=False)["state"] == "succeeded"
+
+    verdict = release_api(shop, 3, breaks_site=True)
+    assert verdict["state"] == "failed" and "Behind shop_web, the new version answered" in verdict["message"]
+    assert shop.running("api") == {2}
+    assert shop.sim.ask(DescribeReleases(stack="shop"), "releases")["results"][0]["outcome"] == "failed"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("was_broken", "keys"), [(True, {}), (False, {"ratio": 1}), (False, {"depends_on": ()})], ids=str
+)
+def test_it_is_not_blamed_without_reason(shop, was_broken, keys):
+    release_api(shop, 1, breaks_site=False, **keys)
+    shop.flaws[1] = "errors" if was_broken else ""
+    shop.wait(10)
+    assert release_api(shop, 2, breaks_site=True, **keys)["state"] == "succeeded"
