@@ -299,7 +299,7 @@ class Rules(IntEnum):
     """New versions can keep waiting after the backup before their release has failed (`releases/backups.py`)."""
     DEPLOYMENTS_CHOOSE_WHAT_RUNS = 20
     """A deployment can keep stops, repeat jobs whose files have changed (`frontdoor/services/job_reruns.py`), and name
-    the services that may be one-off tasks (`services/one_offs.py`)."""
+    the services that may be one-off tasks (`services/starts/one_offs.py`)."""
 
 
 def needing(rules: Rules, *names: str) -> dict[str, Rules]:

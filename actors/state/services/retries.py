@@ -29,8 +29,8 @@ def retry_failures(tables: ClusterTables, change: Change, service: Service) -> b
 
 
 def is_mere_rerun(job: Service) -> bool:
-    """Check whether a job only differs from its previous version by the files that it mounts. A rollback does not
-    retry it, because the files would be the same."""
+    """Check whether a job only differs from its previous version by the files that it mounts. A rollback neither
+    starts nor retries it, because the files are not rolled back."""
     if job.previous is None or job.previous[1].reruns == job.spec.reruns:
         return False
     return replace(job.previous[1], reruns=job.spec.reruns) == job.spec

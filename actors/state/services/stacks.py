@@ -22,11 +22,11 @@ from .copy_checks import check_copied_once
 from .joint_restarts import free_swapped_ports, leave_docker_networks
 from .kept_images import keep_build
 from .like_compose import tell_hosts
-from .one_offs import looks_like_one_off
 from .pre_start import list_blocked_steps, list_kept_steps, renew_together
 from .retries import start_completed
 from .running_jobs import select_runs
 from .standby_checks import check_standbys
+from .starts.one_offs import looks_like_one_off
 from .stopping import list_kept_stops, stop_replicas
 
 

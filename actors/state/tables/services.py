@@ -179,7 +179,7 @@ class Service(msgspec.Struct, kw_only=True, array_like=True, dict=True):
     dropped_paths: tuple[str, ...] = ()
     """The `volume_paths` of the previous image that the present one lacks."""
     is_one_off: bool = False
-    """Whether it has turned out to be a task, although others depend on it (`state/services/one_offs.py`)."""
+    """Whether it has turned out to be a task, although others depend on it (`state/services/starts/one_offs.py`)."""
     inputs: str = ""
     """For a job: the record of the files that it mounts from its project, as `up` last saw them
     (`frontdoor/services/job_reruns.py`)."""

@@ -1,1 +1,1 @@
-"""What shows that a replica has started, and what follows if it has not."""
+"""What shows that a replica has started or is a one-off task, and what follows if it fails."""

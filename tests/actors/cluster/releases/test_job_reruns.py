@@ -98,6 +98,26 @@ def test_files_alone_never_repeat_a_job_in_a_rollback(shop, fails):
     assert (shop.migrations, shop.running("web"), shop.running("worker")) == ([1, 1], {1}, {1})
 
 
+@pytest.mark.parametrize("undone", ["", "db"])
+def test_a_rerun_that_is_still_waiting_is_left_to_the_next_deployment(shop, undone):
+    def begin_with_database(release, files, start_s):
+        document = describe(shop, release, job_inputs={"migrate": files})
+        db = {"image": f"db:{release}", "restart": "always", "x-raftyard": {"simulate": {"start_s": start_s}}}
+        document["services"]["db"] = db | {"healthcheck": {"test": "true", "interval": "500ms"}}
+        document["services"]["migrate"]["depends_on"] = {"db": {"condition": "service_healthy"}}
+        return shop.sim.ask(r.ChangeStack(stack="shop", body=document), "up")
+
+    assert shop.follow(begin_with_database(1, {FIRST: None}, 0))["state"] == "succeeded"
+    begin_with_database(2, {SECOND: None}, 60)
+    shop.wait(3)
+    assert shop.roll_back(undone)["state"] == "succeeded"
+    shop.wait(5)
+    assert (shop.migrations, shop.running("web"), shop.problems()) == ([1], {1}, [])
+
+    assert shop.follow(begin_with_database(2, {SECOND: None}, 0))["state"] == "succeeded"
+    assert (shop.migrations, shop.running("web")) == ([1, 1], {2})
+
+
 def test_a_rerun_that_was_withdrawn_is_made_up_for():
     def count_reruns(deployed_reruns):
         stack = read_stack("shop", {"services": {"job": {"image": "a"}}, FINDINGS: {"job_inputs": {"job": files}}})

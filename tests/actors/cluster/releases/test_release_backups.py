@@ -10,6 +10,7 @@ from engine_yard import EngineYard
 
 from raftyard.actors.leader.volumes import backups
 from raftyard.actors.messages import Author
+from raftyard.actors.parsing.compose.like_compose import FINDINGS
 from raftyard.actors.requests import (
     BackUpVolume,
     ChangeService,
@@ -123,6 +124,15 @@ def test_nothing_new_starts_before_the_backup_has_ended(shop: Shop, changed: Any
 def test_other_changes_make_no_backup(shop: Shop, changed: Any) -> None:
     verdict = shop.release(**changed)
     assert (verdict["state"], verdict.get("backups"), shop.backups()) == ("succeeded", None, [])
+
+
+def test_a_job_that_runs_again_waits_too(shop: Shop) -> None:
+    shop.slow_down()
+    starts = len(shop.engine.starts)
+    shop.ask(ChangeStack(stack="shop", body=document() | {FINDINGS: {"named": ["migrate"]}}))
+    shop.run(SLOW_S - 1)
+    assert len(shop.engine.starts) == starts
+    assert (shop.finish()["backups"][0]["state"], len(shop.engine.starts)) == ("made", starts + 1)
 
 
 def test_a_newer_image_with_the_same_tag_waits_too(shop: Shop) -> None:

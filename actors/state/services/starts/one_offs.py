@@ -6,10 +6,10 @@ its later versions are not restarted, because a migration that fails halfway wou
 
 from __future__ import annotations
 
-from ..tables import exit_history
-from ..tables.cluster_tables import ClusterTables
-from ..tables.services import Service
-from ..values.task_states import TaskState
+from ...tables import exit_history
+from ...tables.cluster_tables import ClusterTables
+from ...tables.services import Service
+from ...values.task_states import TaskState
 
 MAX_RUN_MS = 300_000
 """If a deployment finds a service that has been running for longer, the service has become a server."""
