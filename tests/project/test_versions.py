@@ -17,6 +17,13 @@ def test_the_changelog_begins_with_the_version_of_the_package():
     assert re.search(r"^## (.*)", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)[1] == version
 
 
+def test_each_earlier_release_has_its_date_and_commit():
+    sections = (ROOT / "CHANGELOG.md").read_text("utf-8").split("\n## ")
+    for section in sections[2:]:
+        version, first_paragraph, _ = section.split("\n\n", 2)
+        assert re.match(r"Released .*on \d{4}-\d\d-\d\d \w+ commit `[0-9a-f]{8}`", first_paragraph), version
+
+
 def test_only_a_change_of_the_code_is_another_build():
     code = [("a.py", b"1")]
     others = [("a.py", b"2")], [("b.py", b"1")], [*code, ("a.sh", b"")]
