@@ -19,7 +19,14 @@ from ..parsing.compose.pre_start import omit_inherited
 from ..parsing.compose.profiles import INACTIVE, NONE_ENABLED, record_choice
 from ..storage.text_files import decoded
 from .binds import binds_in, relative_sources
-from .docker_compose import COMPLETE, DockerCompose, find_compose, find_newer_compose, installation_advice
+from .docker_compose import (
+    COMPLETE,
+    DockerCompose,
+    find_compose,
+    find_newer_compose,
+    installation_advice,
+    upgrade_advice,
+)
 from .dotenv_file import variables_of
 from .file import NotYaml, WrongFile, read_standard_input, read_yaml
 from .included_variables import check_included_settings, included_variable_files, notes_on_included_extensions
@@ -51,7 +58,7 @@ _HINTS = {
     "no service selected": NOT_ENABLED,
     "refers to undefined (network|volume|secret|config)": "declare it at the top level of the file",
     r"UTF-8 octet|\\xff\\xfe|\\xfe\\xff": "save the file as UTF-8",
-    _NEWER_KEY: f"this Docker Compose is too old for that key; {installation_advice()}",
+    _NEWER_KEY: f"this Docker Compose is too old for that key; {upgrade_advice()}",
     "time.Time": "put the date in quotes",
     r"env file .* not found": "create it, or write it as {path: FILE, required: false}",
     r"label file .* not found": "create it, or remove it from label_file",

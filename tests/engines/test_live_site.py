@@ -24,8 +24,8 @@ pytestmark = [pytest.mark.engines, pytest.mark.story, pytest.mark.timeout(1800),
 PAGES = ONE_SERVER, THREE_SERVERS = "docs/one-server.md", "docs/tutorial.md"
 PATIENCE_S = 120.0
 STAND_INS = {
+    "[compose] @ git+https://git.example.com/you/raftyard.git@COMMIT": "",  # The runner gets this machine's Compose.
     " @ git+https://git.example.com/you/raftyard.git": "",  # pip finds its wheel.
-    "git+https://git.example.com/you/raftyard.git": "raftyard",
     "CERTIFICATES=letsencrypt": "CERTIFICATES=https://acme.example.com:14000/dir",
     "https://s3.example.com/": "http://s3.example.com:9000/",
     "https://ntfy.sh/": "ntfy://ntfy.example.com:8080/",

@@ -638,5 +638,5 @@ def test_a_key_that_the_installed_compose_lacks_is_not_called_a_mistake(tmp_path
     file = tmp_path / "compose.yaml"
     file.write_text("services: {web: {image: web, pre_start: [{command: migrate}]}}\njobs: {report: {image: web}}")
     monkeypatch.setattr(compose_loader, "reference_loader", lambda: (sys.executable, "-c", f"exit({refusal!r})"))
-    with pytest.raises(WrongFile, match="too old for that key"):
+    with pytest.raises(WrongFile, match="too old for that key; install Raftyard with its extra `compose`"):
         compose_loader.load(Sources(files=(str(file),)), "shop")
