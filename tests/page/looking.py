@@ -6,6 +6,7 @@ import re
 from typing import Any
 
 import pytest
+from expectations import expect
 
 LEADS = r"node_\d+: leader"
 
@@ -27,7 +28,6 @@ def service(page: Any, name: str) -> Any:
 
 def leader(page: Any) -> str:
     """The name of the node that leads."""
-    expect = pytest.importorskip("playwright.sync_api").expect
     shown = page.get_by_role("button", name=re.compile(f"^{LEADS}"))
     expect(shown).to_have_count(1)
     return str(shown.get_attribute("aria-label").split(":")[0])
@@ -36,7 +36,6 @@ def leader(page: Any) -> str:
 def isolate_leader(page: Any) -> tuple[str, str]:
     """Isolate the leader until two nodes claimed to lead at the same time, which a busy machine may prevent. Returns
     the names of the old and the new leader. The page offers to show that moment for 20 s."""
-    expect = pytest.importorskip("playwright.sync_api").expect
     for _ in range(8):
         old = leader(page)
         node(page, old).click()

@@ -6,10 +6,9 @@ import re
 
 import pytest
 from copied_shop import copied_shop
+from expectations import expect
 from served_simulation import serve_simulation
 
-playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
-expect = playwright.expect
 pytestmark = pytest.mark.browser
 
 

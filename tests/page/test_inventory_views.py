@@ -6,6 +6,7 @@ import re
 from typing import Any
 
 import pytest
+from expectations import expect
 from large_cluster import served
 from large_inventory import LargeInventory
 from looking import headline, serious
@@ -13,8 +14,6 @@ from served_hosts import served_hosts, shop
 
 from raftyard.actors.requests import BackUpVolume, ChangeStack, DescribeMachines, RemoveStack
 
-playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
-expect = playwright.expect
 pytestmark = [pytest.mark.browser, pytest.mark.release("long-tests")]
 
 

@@ -6,9 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from expectations import expect
 
-playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
-expect = playwright.expect
 pytestmark = [pytest.mark.browser, pytest.mark.release("long-tests")]
 
 

@@ -5,7 +5,7 @@ import re
 
 import pytest
 import yaml
-from playwright.sync_api import expect
+from expectations import expect
 
 pytestmark = pytest.mark.slow
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 import re
 
 import pytest
+from expectations import expect
 
-playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
-expect = playwright.expect
 pytestmark = pytest.mark.browser
 
 

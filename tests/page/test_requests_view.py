@@ -14,6 +14,7 @@ from http.client import HTTPResponse
 from pathlib import Path
 
 import pytest
+from expectations import expect
 from program import Program, program
 from waiting import until
 
@@ -22,7 +23,6 @@ from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.api import Client
 
-expect = pytest.importorskip("playwright.sync_api").expect
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(shutil.which("haproxy") is None, reason="apt-get install haproxy")]
 SITE = """
 import os

@@ -5,10 +5,9 @@ from __future__ import annotations
 import re
 
 import pytest
+from expectations import expect
 from looking import headline, serious
 
-playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
-expect = playwright.expect
 pytestmark = pytest.mark.browser
 SERVICES = "/clusters/0/services"
 YEARLY = {"mode": "cron", "schedule": "30 3 1 1 *", "restart": {"condition": "none"}}

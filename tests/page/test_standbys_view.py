@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import pytest
+from expectations import expect
 from served_database import served_database
 
-playwright = pytest.importorskip("playwright.sync_api", reason="needs Playwright: pip install -e '.[test-all]'")
-expect = playwright.expect
 pytestmark = pytest.mark.browser
 
 

@@ -36,6 +36,12 @@ def test_harnesses_are_only_imported_from_their_own_folder_or_from_support() -> 
             assert home == file.parent or is_shared, f"{file} imports {module}: move that to tests/support"
 
 
+def test_no_file_needs_playwright_to_be_collected() -> None:
+    """The README's installation lacks it. `expectations.py` skips the files that need it."""
+    files = (TESTS / "page").glob("*.py")
+    assert [file.name for file in files if re.search(r"(?m)^(from|import) playwright", file.read_text("utf-8"))] == []
+
+
 def test_no_two_harnesses_have_the_same_name() -> None:
     texts = [file.read_text("utf-8") for file in HARNESSES]
     assert repeated([file.stem for file in FILES if file.stem != "conftest"]) == []
