@@ -11,14 +11,15 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 50
-    # .ci/run expects root on Debian, and starts Docker and hosts in namespaces of their own.
+    timeout-minutes: 20
+    # The other stages of .ci/run start engines and hosts, which needs privileges: see .ci/README.md.
     container:
       image: python:3.11-bookworm
-      options: --privileged --init
+      options: --init
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0 # The tests of upgrades check out released versions.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run
+      - run: bash .ci/run quick
+      - run: .venv/bin/pip install --constraint .ci/constraints.txt -e '.[check]'
+      - run: .ci/lint
+      - run: .ci/types
