@@ -16,7 +16,7 @@ from raftyard.api.operations import CLIENT_ROWS, CLUSTER_ROWS
 from raftyard.api.table import request_for
 
 PATCH = m.SetLinkPolicyRequest(source="localhost:8001", target="node_1", policy=LinkPolicy(), only=("loss",))
-GUIDE = Path(__file__).parents[2] / "CONTRIBUTING.md"
+GUIDE = Path(__file__).parents[2] / "actors/EXTENDING.md"
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,8 @@ PAGES = sorted(
     [
         *ROOT.glob("*.md"),
         *(ROOT / "docs").rglob("*.md"),
-        ROOT / "actors/README.md",
+        *ROOT.glob("actors/*.md"),
+        ROOT / ".ci/README.md",
         ROOT / "benchmarks/README.md",
     ]
 )

@@ -46,7 +46,7 @@ def test_every_path_in_the_map_exists() -> None:
     assert paths and [path for path in paths if not locate(path).exists()] == []
 
 
-@pytest.mark.parametrize("guide", ["actors/README.md", "CONTRIBUTING.md"])
+@pytest.mark.parametrize("guide", ["actors/README.md", "actors/EXTENDING.md", ".ci/README.md", "CONTRIBUTING.md"])
 def test_lines_outside_of_tables_have_at_most_120_characters(guide: str) -> None:
     lines = (ROOT / guide).read_text(encoding="utf-8").splitlines()
     assert [line for line in lines if len(line) > 120 and not line.startswith("|")] == []
