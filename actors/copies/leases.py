@@ -31,7 +31,7 @@ class SourceLeases:
         self.counting_stalls: set[str] = set()
         """The targets for which a frozen server extends the lease, just as a stopped server does."""
 
-    def count_again(self, now_ms: int) -> None:
+    def restart_leases(self, now_ms: int) -> None:
         """Restart all lease timers, and forget which targets have answered. After a stall, this server knows no more
         than after a start."""
         self._added_ms = dict.fromkeys(self._added_ms, now_ms)
@@ -73,7 +73,7 @@ class SourceLeases:
         """Return the longest silence of any heir."""
         return max([now_ms - self._renewed_ms[host] for host in self._heirs], default=0)
 
-    def allow_starts(self, now_ms: int) -> bool:
+    def allows_starts(self, now_ms: int) -> bool:
         """Check whether replicas may start. They do not if the fence may be about to close."""
         return self._confirmed.issuperset(self._heirs) and self.silence_ms(now_ms) < STOP_MS - LOST_MS
 

@@ -88,7 +88,7 @@ VOLUMES: dict[str, Mutant] = {
         STORIES,
     ),
     "believes that all nodes share an engine until they have reported": (
-        "engine_is_known", "if tables.rules < Rules.VOLUMES_ARE_LISTED:", "if True:",
+        "apply_engine_report", "if tables.rules < Rules.VOLUMES_ARE_LISTED:", "if True:",
         volumes.test_replicas_leave_a_node_that_gets_another_engine,
         STORIES,
     ),

@@ -126,7 +126,7 @@ class Standbys(Controller):
             return None
         backups = state.volumes.backups().get(database.volume)
         is_backed_up = backups is not None and backups.job is not None and backups.job.kind == "backup"
-        decision = watch.decision(now_ms, leaving_members(state, database), is_backed_up=is_backed_up)
+        decision = watch.decide_next(now_ms, leaving_members(state, database), is_backed_up=is_backed_up)
         if decision is None and watch.is_complete(now_ms) and (member := next_to_move(state, database)) is not None:
             return Decision("release", database.group.epoch, member)
         return decision

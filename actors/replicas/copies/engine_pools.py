@@ -163,7 +163,7 @@ class EnginePools:
                     return WaitsForPool(stack=order.stack, problem=local.status.problem or "it is being opened")
                 if order.handover is not None:
                     return WaitsForPool(stack=order.stack, problem="it is being handed over")
-                if not local.leases.allow_starts(self._now_ms()):
+                if not local.leases.allows_starts(self._now_ms()):
                     return WaitsForLease(order.stack)
         return None
 
@@ -255,7 +255,7 @@ class EnginePools:
         for local in self._pools.values():
             local.promise.renew_promise(now_ms)
             if stalled_ms >= leases.STOP_MS - leases.LOST_MS:
-                local.leases.count_again(now_ms)
+                local.leases.restart_leases(now_ms)
 
     def _take_renewal(self, answer: LeaseRenewed) -> None:
         request = answer.request
@@ -326,7 +326,7 @@ class EnginePools:
                 if (address := hosts.find_address(heir)) is not None
             ]
         )
-        closed = [(local, order) for local, order in own if not local.leases.allow_starts(now_ms)]
+        closed = [(local, order) for local, order in own if not local.leases.allows_starts(now_ms)]
         hosts.fenced = tuple([order.stack for local, order in closed if self._is_stopped(local, order)])
 
     def _is_stopped(self, local: _LocalPool, order: PoolOrder) -> bool:

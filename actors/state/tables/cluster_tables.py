@@ -217,7 +217,7 @@ class ClusterTables:
             return self.replicas_of(service).per_node(self.nodes.size)
 
         services = self.services
-        if services.returning is None or services.returning.attributes != self.nodes.attributes:
+        if services.returning is None or services.returning.placement_version != self.nodes.placement_version:
             services.returning = Returning(services, self.nodes, held)
         return services.returning
 

@@ -128,7 +128,7 @@ class NodeTable:
         self._unwell = {record.number: record.health for record in records if record.health != "healthy"}
         self._summarize()
         self.versions = np.zeros(count, dtype=np.int64) if versions is None else versions
-        self.attributes = 0
+        self.placement_version = 0
         """Changes whenever a node joins, or replicas may be allowed on other nodes than before."""
         self._attributes: dict[str, tuple[npt.NDArray[np.int32], list[str]]] = {}
         self._allowed: dict[Placement, Mask] = {}
@@ -491,7 +491,7 @@ class NodeTable:
         return np.bincount(codes[self.open], minlength=len(engines))[codes] > 0
 
     def _forget_attributes(self) -> None:
-        self.attributes += 1
+        self.placement_version += 1
         self._attributes.clear()
         self._allowed.clear()
 

@@ -24,7 +24,7 @@ class Returning:
     def __init__(self, services: ServiceTable, table: NodeTable, held: Callable[[Service], Ints]) -> None:
         """`held` counts a service's replicas, as int64[nodes]."""
         waiting, nodes = services.restarting(), table.size
-        self.attributes = table.attributes
+        self.placement_version = table.placement_version
         self._places = {service.name: place for place, service in enumerate(waiting)}
         self._of, self._where = _last_nodes(waiting)
         may = np.zeros(self._of.size, dtype=bool)

@@ -39,7 +39,7 @@ class UnreportedEvents:
         if len(self._kept) > LIMIT:
             self.floor = self._kept.popleft().index
 
-    def told(self, index: int) -> None:
+    def discard_reported(self, index: int) -> None:
         """Discard the events up to this log entry, which have been reported."""
         kept = self._kept
         while kept and kept[0].index <= index:

@@ -130,7 +130,7 @@ class MovingVolumes:
     def engines_with_leftovers(self, volume: str) -> tuple[str, ...]:
         return tuple([leftover.engine for leftover in self.leftovers.values() if leftover.volume == volume])
 
-    def count_again(self, volume: str) -> None:
+    def reinstate_old_copies(self, volume: str) -> None:
         """Treat a volume's remaining old copies as ordinary copies, because the data that replaced them is lost."""
         self.leftovers = {
             key: leftover

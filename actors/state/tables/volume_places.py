@@ -99,7 +99,7 @@ def adopt_directories(tables: ClusterTables) -> None:
     for service in _users(tables):
         if service.spec.is_job:
             _adopt_last_run(tables.volumes, service)
-    tables.nodes.attributes += 1
+    tables.nodes.placement_version += 1
 
 
 def _adopt_last_run(volumes: VolumeTable, job: Service) -> None:
@@ -126,7 +126,7 @@ def _recorded(volumes: VolumeTable, name: str) -> tuple[str, ...]:
     return () if is_directory(name) and name not in volumes.places else volumes.engines_with(name)
 
 
-def engine_is_known(tables: ClusterTables, change: Change, number: int, *, was_real: bool) -> None:
+def apply_engine_report(tables: ClusterTables, change: Change, number: int, *, was_real: bool) -> None:
     """Handle a node's report of its engine. Replicas that were assigned before the report have not started there, and
     are placed again where their data is."""
     nodes, volumes = tables.nodes, tables.volumes
@@ -199,7 +199,7 @@ def forget_copy(tables: ClusterTables, engine: str, volume: str) -> None:
     """Forget a copy that an engine has deleted, or is about to delete."""
     volumes = tables.volumes
     if not is_directory(volume):
-        volumes.find_volumes(engine, tuple([name for name in volumes.found.get(engine, ()) if name != volume]))
+        volumes.record_found_volumes(engine, tuple([name for name in volumes.found.get(engine, ()) if name != volume]))
 
 
 def tell_engines(tables: ClusterTables, change: Change, *engines: str) -> None:
@@ -210,7 +210,7 @@ def tell_engines(tables: ClusterTables, change: Change, *engines: str) -> None:
 def places_changed(tables: ClusterTables, change: Change, *engines: str) -> None:
     """Tell the engines that volumes have changed places, and plan again: replicas with volumes may now be allowed
     elsewhere, or have to wait."""
-    tables.nodes.attributes += 1
+    tables.nodes.placement_version += 1
     tell_engines(tables, change, *engines)
     tables.suspect([service.number for service in tables.services if service.volumes])
 

@@ -62,14 +62,14 @@ class VolumeTable:
     def on_first_report(self) -> None:
         """Invalidate cached placements, because new volumes no longer wait for a node that has now reported."""
         if self.lists_volumes and self.nodes.has_real:
-            self.nodes.attributes += 1
+            self.nodes.placement_version += 1
 
-    def find_volumes(self, engine: str, names: tuple[str, ...]) -> bool:
+    def record_found_volumes(self, engine: str, names: tuple[str, ...]) -> bool:
         """Record the volumes that an engine has. Returns whether this is news."""
         if self.found.get(engine, None if self.lists_volumes else ()) == names:
             return False
         self.found[engine] = names
-        self.nodes.attributes += 1
+        self.nodes.placement_version += 1
         for name in names:
             if not self.moving.has_leftover(engine, name) and self.accepts_any_copy(name):
                 del self.places[name]  # Its data is not lost.
@@ -130,7 +130,7 @@ class VolumeTable:
         if not (self.lists_volumes and self.nodes.has_real):
             return ()
         known = self._unlisted
-        if known is None or known[0] is not self.nodes.present() or known[1] != self.nodes.attributes:
+        if known is None or known[0] is not self.nodes.present() or known[1] != self.nodes.placement_version:
             there = [record for record in self.nodes.present() if record.status == "ready"]
             engines = {record.name: self.nodes.engine_of(record.number) for record in there if record.runtimes}
             silent = [engine for engine in dict.fromkeys(engines.values()) if engine not in self.found]
@@ -140,7 +140,7 @@ class VolumeTable:
             missing = [
                 node for node in there if engines.get(node.name) in silent or not (node.runtimes or node.incarnation)
             ]
-            known = self._unlisted = self.nodes.present(), self.nodes.attributes, tuple(missing)
+            known = self._unlisted = self.nodes.present(), self.nodes.placement_version, tuple(missing)
         return known[2]
 
     def is_awaited(self, volume: str) -> bool:

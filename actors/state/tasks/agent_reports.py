@@ -17,7 +17,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, MemoryKill, with_exits, with_kill
 from ..tables.notices import take_notices
 from ..tables.services import Service
-from ..tables.volume_places import engine_is_known, image_is_known
+from ..tables.volume_places import apply_engine_report, image_is_known
 from ..values.changes import Change
 from ..values.commands import Ended, Observe, Pin
 from ..values.records import Outcome
@@ -40,7 +40,7 @@ def observe(tables: ClusterTables, change: Change, command: Observe) -> Outcome:
         tables.set_node(now)
         change.touch([record.number])
         if (runtimes, engine) != (record.runtimes, record.engine):
-            engine_is_known(tables, change, record.number, was_real=was_real)
+            apply_engine_report(tables, change, record.number, was_real=was_real)
     if runtimes != record.runtimes:
         simulation.runtimes_changed(tables, was_real=was_real, since=command.since)
         change.emit("node-runtimes", name=command.node, runtimes=runtimes)
@@ -51,7 +51,7 @@ def observe(tables: ClusterTables, change: Change, command: Observe) -> Outcome:
         if (take_answer(tables, change, record.number, pin) if pin.lookup else _pin(tables, change, pin))
     ]
     ended = [exit for exit in command.ended if _take_exit(tables, change, record.number, exit)]
-    is_found = command.volumes is not None and tables.volumes.find_volumes(
+    is_found = command.volumes is not None and tables.volumes.record_found_volumes(
         tables.nodes.engine_of(record.number), command.volumes
     )
     is_noticed = command.notices is not None and take_notices(tables, record.number, command.notices)

@@ -90,7 +90,7 @@ def forget_volume(tables: ClusterTables, change: Change, command: ForgetVolume) 
             volumes.places[name] = msgspec.structs.replace(known, engines=left)
         else:
             del volumes.places[name]
-            volumes.moving.count_again(name)
+            volumes.moving.reinstate_old_copies(name)
     forget_copy(tables, engine, name)
     change.emit("volume-removed", volume=name, name=command.node)
     return Outcome(services=True)

@@ -174,7 +174,7 @@ def end_restore(
         # After a loss, the user may prefer what the former host still has.
         is_chosen = not job.is_automatic
         volumes.moving.leftovers.pop((job.engine, name), None)
-        volumes.moving.count_again(name)
+        volumes.moving.reinstate_old_copies(name)
         raise_ranks(tables, change, (name,), job.engine)
         volumes.places[name] = Volume(name=name, engines=(job.engine,), is_used=True, is_chosen=is_chosen)
         bring_empty_volumes(tables, name, job.engine)

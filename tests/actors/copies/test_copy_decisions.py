@@ -75,11 +75,11 @@ def test_a_refused_connection_extends_a_lease_but_neither_begins_nor_revives_one
     leases.follow_order(("b",), ("b",), 0)
 
     leases.record_refusal("b", 4_000)
-    assert (leases.silence_ms(4_000), leases.allow_starts(4_000)) == (0, False)
+    assert (leases.silence_ms(4_000), leases.allows_starts(4_000)) == (0, False)
     leases.record_answer("b", 5_000)
-    assert leases.allow_starts(5_000)
+    assert leases.allows_starts(5_000)
     leases.record_refusal("b", 5_000 + STOP_MS)
-    assert not leases.allow_starts(5_000 + STOP_MS)
+    assert not leases.allows_starts(5_000 + STOP_MS)
 
 
 def test_the_first_format_of_notes_and_snapshot_names_is_read():

@@ -33,10 +33,10 @@ def test_an_answer_from_before_a_stall_confirms_no_lease():
     own = leases.SourceLeases()
     own.follow_order(("b",), ("b",), 0)
 
-    own.count_again(20_000)
+    own.restart_leases(20_000)
     own.record_answer("b", 2_000)
 
-    assert own.describe_heirs(20_000) == [("b", 0, False)] and not own.allow_starts(20_000)
+    assert own.describe_heirs(20_000) == [("b", 0, False)] and not own.allows_starts(20_000)
 
 
 @pytest.mark.slow

@@ -178,7 +178,7 @@ def test_a_restored_cluster_does_not_start_services_without_their_data():
 def test_data_that_a_new_host_still_has_is_only_used_if_a_user_says_so():
     loop = with_backups()
     found_again(loop)
-    loop.state.volume_table().find_volumes("", ("shop_data",))
+    loop.state.volume_table().record_found_volumes("", ("shop_data",))
     assert waits(loop) == "its volume shop_data is on a host that has left"
     assert loop.do(c.UseVolume(name="shop_data", node="n0")).ok
     assert waits(loop) is None

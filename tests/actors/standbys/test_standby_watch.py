@@ -32,7 +32,7 @@ class Leader:
                 report = read_report(f"{database.id} d {database.group.epoch} {text}".encode())
                 status = MemberStatus(service="db", task=member, is_running=bool(text), report=report)
                 self.watch.hear(member, status, self.now_ms)
-            if decision := self.watch.decision(self.now_ms, (), is_backed_up=False):
+            if decision := self.watch.decide_next(self.now_ms, (), is_backed_up=False):
                 self.watch.database = replace(database, group=apply(database.group, decision))
                 break
         return self.watch.database.group.primary

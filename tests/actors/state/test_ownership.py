@@ -40,7 +40,7 @@ class Log:
         return self.add(command, "" if as_admin else stack)
 
     def engine_has(self, *volumes: str) -> None:
-        self.state.volume_table().find_volumes("engine", volumes)
+        self.state.volume_table().record_found_volumes("engine", volumes)
 
 
 def with_volume(name: str, definition: Any = None, **app: Any) -> dict[str, Any]:
