@@ -70,7 +70,7 @@ def check_types(body: object) -> ServiceSpec:
     _refuse_description(body)
     if isinstance(body, Mapping) and isinstance(body.get("backups"), list | tuple):
         body = {**body, "backups": [with_stated_pause(backup) for backup in body["backups"]]}
-    return converted(_with_meanings(body) if isinstance(body, Mapping) else body, ServiceSpec, EXAMPLE)
+    return converted(_with_explicit_defaults(body) if isinstance(body, Mapping) else body, ServiceSpec, EXAMPLE)
 
 
 def _refuse_description(body: object) -> None:
@@ -89,7 +89,7 @@ def _in_usual_spelling(spec: ServiceSpec) -> ServiceSpec:
     return msgspec.structs.replace(spec, placement=place)
 
 
-def _with_meanings(body: Mapping[str, Any]) -> dict[str, Any]:
+def _with_explicit_defaults(body: Mapping[str, Any]) -> dict[str, Any]:
     """Add explicit values for the omitted fields whose default was different in older logs."""
     said = dict(body)
     ports = said.get("ports")
@@ -128,7 +128,11 @@ def _removed_settings(spec: ServiceSpec, patch: Mapping[str, Any], merged: Mappi
     if is_untied and tie_of(spec) and isinstance(placement := merged.get("placement", {}), dict):
         removed["placement"] = {"tied_to": []} | placement
     stated = patch.get("direct_ports", True)
-    if stated is False if has_docker_ports(spec) else has_direct_ports(spec) and stated in (None, False):
+    if has_docker_ports(spec):
+        is_turned_off = stated is False
+    else:
+        is_turned_off = has_direct_ports(spec) and stated in (None, False)
+    if is_turned_off:
         removed["direct_ports"] = False
         if "ports" not in patch:
             removed["ports"] = [port | {"mode": "ingress"} for port in merged.get("ports", ())]

@@ -16,11 +16,8 @@ NEVER_NS = 2**62
 NO_OP = b""
 """The payload of the entry with which a leader starts its term (§6.4)."""
 
-MEMBERSHIP_PREFIX = b"\x00"
-"""The first byte of a membership change. An application's payloads never start with it."""
-
 FIRST_APPLICATION = b"\x01"
-"""The lowest payload that is not empty and not a membership change: see `is_application`."""
+"""The lowest payload of an application. Membership changes start with a zero byte."""
 
 
 def is_application(payload: bytes) -> bool:

@@ -59,6 +59,7 @@ class Progress:
         self.round = 0
         """The newest confirmation round that the member has answered."""
         self.told_commit = 0
+        """The commit index in the last message to the member. While it is behind the leader's, the member is told."""
         self.told_ns = now_ns
         """When entries were last sent to the member."""
         self.inflight: deque[tuple[int, int]] = deque()

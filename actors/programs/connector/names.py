@@ -72,8 +72,8 @@ class Names:
     def know(
         self, here: Iterable[Replica], elsewhere: Iterable[Replica], addresses: Addresses, *, is_complete: bool = True
     ) -> None:
-        """Record the replicas and services that packets reach. `is_complete`: the other hosts have had time to
-        report."""
+        """Store the reachable replicas and the addresses of services, from which DNS queries are answered.
+        `is_complete`: the other hosts have had time to report."""
         now_s = time.monotonic()
         with self._changed:
             known = [(member.service.network, name) for member in self._members for name in member.names]

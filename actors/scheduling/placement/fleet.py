@@ -102,8 +102,8 @@ class Fleet:
 
     def model_mask(self, wanted: Reservation) -> Mask:
         """bool[model_names]: the suitable models. A replica without GPUs fits all of them."""
-        any_will_do = not wanted.gpus or not wanted.models
-        return np.array([any_will_do or name in wanted.models for name in self.model_names], dtype=np.bool_)
+        accepts_any_model = not wanted.gpus or not wanted.models
+        return np.array([accepts_any_model or name in wanted.models for name in self.model_names], dtype=np.bool_)
 
     def room(self, wanted: Reservation, nodes: Ints) -> Mask:
         """bool[nodes]: the nodes that currently have room for it."""

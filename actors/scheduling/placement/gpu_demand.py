@@ -34,13 +34,13 @@ class Mix(msgspec.Struct, frozen=True, kw_only=True):
     for a single device come first."""
 
     amounts: Ints  # int64[columns, kinds]
-    model_will_do: Mask | None  # bool[models, kinds]; None if no kind restricts the model
+    model_fits: Mask | None  # bool[models, kinds]; None if no kind restricts the model
     weights: Floats  # float64[kinds, asks]: the weight of a kind at its ask, as integers
     total: float  # the sum of the weights; 0 in an empty mix
     singles: int  # the number of asks with one device
     gpus: Ints  # int64[asks - singles]: the number of devices of the others
     usable: Floats  # float64[1001, asks]: how much of a device with this many free milli an ask can use: all or nothing
-    will_do: Ints  # int64[1001, asks - singles]: 1 if a device with this many free milli can be one of several
+    suitable: Ints  # int64[1001, asks - singles]: 1 if a device with this many free milli can be one of several
 
 
 class Demand:
@@ -114,16 +114,16 @@ def _mix(fleet: Fleet, counts: dict[Reservation, int]) -> Mix:
     for row, (kind, weight) in enumerate(kinds):
         weights[row, asks.index((kind.gpus, kind.gpu_milli))] = weight
     free = np.arange(WHOLE + 1)[:, None]
-    will_do = free >= np.array([milli for _, milli in asks], dtype=np.int64)
+    suitable = free >= np.array([milli for _, milli in asks], dtype=np.int64)
     singles = sum(gpus == 1 for gpus, _ in asks)
     minds = any(kind.models for kind, _ in kinds)
     return Mix(
         amounts=np.array([kind.amounts for kind, _ in kinds], dtype=np.int64).reshape(-1, len(fleet.columns)).T.copy(),
-        model_will_do=np.array([fleet.model_mask(kind) for kind, _ in kinds]).T if minds else None,
+        model_fits=np.array([fleet.model_mask(kind) for kind, _ in kinds]).T if minds else None,
         weights=weights,
         total=float(so_far),
         gpus=np.array([gpus for gpus, _ in asks[singles:]], dtype=np.int64),
         singles=singles,
-        usable=np.where(will_do, free, 0).astype(np.float64),
-        will_do=will_do[:, singles:].astype(np.int64),
+        usable=np.where(suitable, free, 0).astype(np.float64),
+        suitable=suitable[:, singles:].astype(np.int64),
     )

@@ -59,45 +59,45 @@ class Mixed:
 
     def _gains(self, wanted: Reservation, nodes: Ints) -> tuple[Floats, Ints | None]:
         """(float64[nodes], devices): the change in usable GPU milli, times the total weight of the mix; at most 0."""
-        usable, will_do = self._usable[nodes], self._will_do[nodes]
+        usable, suitable = self._usable[nodes], self._suitable[nodes]
         before, weights = self._value[nodes], self._weights(nodes, wanted)
         if not wanted.gpus:
-            return self._sum(weights, usable, will_do) - before, None
-        more_usable, more_will_do = self._steps(wanted.gpu_milli)
+            return self._sum(weights, usable, suitable) - before, None
+        more_usable, more_suitable = self._steps(wanted.gpu_milli)
         if wanted.gpus == 1 and wanted.gpu_milli < WHOLE:
             # Each device with room is tried, in a row of its own.
             free = self._fleet.gpu_free[nodes]
             rows, devices = (free >= wanted.gpu_milli).nonzero()
             free = free[rows, devices]
-            values = self._sum(weights[rows], usable[rows] + more_usable[free], will_do[rows] + more_will_do[free])
+            values = self._sum(weights[rows], usable[rows] + more_usable[free], suitable[rows] + more_suitable[free])
             gains = np.full((len(nodes), self._fleet.gpu_free.shape[1]), -np.inf)
             gains[rows, devices] = values
             best = gains.argmax(axis=1)
             return gains[self._all[: len(nodes)], best] - before, best
         if wanted.gpu_milli == WHOLE:
             usable += wanted.gpus * more_usable[WHOLE]
-            will_do += wanted.gpus * more_will_do[WHOLE]
+            suitable += wanted.gpus * more_suitable[WHOLE]
         else:
             free = self._fleet.gpu_free[nodes]
             tightest = np.sort(np.where(free >= wanted.gpu_milli, free, WHOLE + 1), axis=1)[:, : wanted.gpus]
             usable += more_usable[tightest].sum(axis=1)
-            will_do += more_will_do[tightest].sum(axis=1)
-        return self._sum(weights, usable, will_do) - before, None
+            suitable += more_suitable[tightest].sum(axis=1)
+        return self._sum(weights, usable, suitable) - before, None
 
     def _steps(self, milli: int) -> tuple[Floats, Ints]:
         """[1001, asks] each: the effect of taking `milli` from a device with this many free; at most 0."""
         if (found := self._steps_by_milli.get(milli)) is None:
             mix, left = self._demand.mix, np.maximum(np.arange(WHOLE + 1) - milli, 0)
-            found = (mix.usable[left] - mix.usable, mix.will_do[left] - mix.will_do)
+            found = (mix.usable[left] - mix.usable, mix.suitable[left] - mix.suitable)
             self._steps_by_milli[milli] = found
         return found
 
-    def _sum(self, weights: Floats, usable: Floats, will_do: Ints) -> Floats:
+    def _sum(self, weights: Floats, usable: Floats, suitable: Ints) -> Floats:
         """float64[rows]: the weighted sum of usable GPU milli. An ask counts as 0 if it needs more devices than are
         suitable."""
         mix = self._demand.mix
         if len(mix.gpus):
-            usable[:, mix.singles :] *= will_do >= mix.gpus
+            usable[:, mix.singles :] *= suitable >= mix.gpus
         value: Floats = np.einsum("na,na->n", weights, usable)
         return value
 
@@ -110,18 +110,19 @@ class Mixed:
         fits = np.ones((len(nodes), len(mix.weights)), dtype=np.bool_)
         for column, amounts in enumerate(mix.amounts):
             fits &= free[:, column, None] >= amounts
-        if mix.model_will_do is not None:
-            fits &= mix.model_will_do[self._fleet.model[nodes]]
+        if mix.model_fits is not None:
+            fits &= mix.model_fits[self._fleet.model[nodes]]
         weights: Floats = fits @ mix.weights
         return weights
 
     def _sync(self) -> None:
-        """Update the cached values of each node: what each ask could use, and the value of that."""
+        """Update the cache for the nodes that have changed: the GPU milli that each ask could use there, and their
+        weighted sum."""
         mix, fleet = self._demand.mix, self._fleet
         if self._version != self.version:
             self._version, changed = self.version, self._all
             self._usable = np.zeros((len(fleet), mix.usable.shape[1]))
-            self._will_do = np.zeros((len(fleet), len(mix.gpus)), dtype=np.int64)
+            self._suitable = np.zeros((len(fleet), len(mix.gpus)), dtype=np.int64)
             self._value = np.zeros(len(fleet))
             self._steps_by_milli = {}
         elif self._now != fleet.now:
@@ -130,6 +131,6 @@ class Mixed:
             return
         self._now = fleet.now
         free = fleet.gpu_free[changed]
-        usable, will_do = mix.usable[free].sum(axis=1), mix.will_do[free].sum(axis=1)
-        self._usable[changed], self._will_do[changed] = usable, will_do
-        self._value[changed] = self._sum(self._weights(changed), usable, will_do)
+        usable, suitable = mix.usable[free].sum(axis=1), mix.suitable[free].sum(axis=1)
+        self._usable[changed], self._suitable[changed] = usable, suitable
+        self._value[changed] = self._sum(self._weights(changed), usable, suitable)

@@ -201,7 +201,8 @@ class Logging(_Part, frozen=True, kw_only=True):
         return self.driver in ("", JSON_FILE) and all(name in ROTATION for name in self.options)
 
     def without_driver(self) -> Logging:
-        """Return only the sizes. The default object stays itself, because encoded specs then omit it."""
+        """Return these settings without a driver and options. If there are none, return `self`, because encoded specs
+        only omit the very object that is the field's default."""
         if not (self.driver or self.options):
             return self
         return Logging(max_size_mib=self.max_size_mib, max_files=self.max_files)

@@ -52,7 +52,7 @@ class Devices(msgspec.Struct, frozen=True):
     def width(self) -> int:
         return int(self.count.max(initial=0))
 
-    def will_do(self, needs: Needs) -> Mask:
+    def has_model(self, needs: Needs) -> Mask:
         """bool[nodes]: whether the model is one of those in the request."""
         if not needs.gpu_models:
             return np.ones(self.count.size, dtype=bool)
@@ -129,7 +129,7 @@ def are_sound(devices: Devices, needs: Needs, nodes: Ints, masks: Ints) -> Mask:
     for device in range(MAX_DEVICES):
         number += masks >> device & 1
     has = (masks >= 0) & (masks >> devices.count[nodes] == 0)
-    sound: Mask = has & (number == needs.gpus) & devices.will_do(needs)[nodes]
+    sound: Mask = has & (number == needs.gpus) & devices.has_model(needs)[nodes]
     return sound
 
 

@@ -152,10 +152,10 @@ def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) ->
 def _gpu_filters(room: Room, needs: Needs) -> Iterator[tuple[Filter, Mask]]:
     devices, free = room.devices, room.gpu_free()
     yield Filter("gpu"), devices.count > 0
-    will_do = devices.will_do(needs)
+    has_model = devices.has_model(needs)
     if needs.gpu_models:
-        yield Filter("gpu-model", " or ".join(needs.gpu_models)), will_do
-    here = free[:, room.open & will_do]
+        yield Filter("gpu-model", " or ".join(needs.gpu_models)), has_model
+    here = free[:, room.open & has_model]
     if needs.gpus == 1:
         most = int(here.max(initial=0))
         size = "no whole GPU" if needs.gpu_milli == gpus.WHOLE else f"no GPU with {needs.gpu_milli} milli"

@@ -44,7 +44,7 @@ class Room:
             most = np.minimum(most, free // units)
         if needs.gpus:
             fitting = gpus.fits(self.gpu_free(), needs)
-            most = np.minimum(most, np.where(self.devices.will_do(needs), fitting, 0))
+            most = np.minimum(most, np.where(self.devices.has_model(needs), fitting, 0))
         accepts = self.open if also is None else self.open | also
         fits: Ints = np.where(accepts, np.maximum(most, 0), 0)
         return fits
@@ -332,7 +332,7 @@ class NodeTable:
 
     def has_model(self, needs: Needs) -> Mask:
         """bool[nodes]: whether the GPU model is one of these. True for all nodes if none is given."""
-        return self.devices().will_do(needs)
+        return self.devices().has_model(needs)
 
     def capacity_of(self, resource: str) -> Ints:
         """int64[nodes]: the units of a known resource. UNLIMITED if a node does not declare it."""

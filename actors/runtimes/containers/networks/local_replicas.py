@@ -41,7 +41,7 @@ class ReplicaNames(msgspec.Struct, frozen=True, kw_only=True):
     """The networks in which the engine also knows its names, for replicas that do not ask the connector."""
 
 
-def told_by(row: Row) -> ReplicaNames:
+def decode_names(row: Row) -> ReplicaNames:
     """Decode a replica's `NAMES` label. Replicas that were created before networks could span hosts do not have it."""
     told = row["Labels"].get(NAMES)
     return ReplicaNames(networks={}, asks=False) if told is None else msgspec.json.decode(told, type=ReplicaNames)

@@ -29,7 +29,7 @@ from ..labels import LABEL
 from ..network_names import original_name
 from .connector_container import ConnectorContainer, ConnectorReport
 from .connector_request import FIRST_ID
-from .local_replicas import NAMES, EngineNames, ReplicaNames, cluster_of, describe, told_by
+from .local_replicas import NAMES, EngineNames, ReplicaNames, cluster_of, decode_names, describe
 from .network_faults import CONNECTOR_SILENT, RESOLVER_SILENT, RULES_GONE, NetworkFaults
 from .network_places import OLDER, EngineNetwork, NetworkPlaces, given_subnet
 from .podman_networks import RANGE
@@ -277,7 +277,7 @@ class SpanningNetworks:
         for row in rows:
             if row["State"] not in ("running", "paused", "stopping"):
                 continue
-            told, older = told_by(row), self._older.names(row)
+            told, older = decode_names(row), self._older.names(row)
             names = told.networks | older
             self._is_asked |= told.asks
             engine_names.add(row, told, older)
@@ -340,7 +340,7 @@ class SpanningNetworks:
         """Why the services in the networks of a container have no addresses here. Empty if they have, or if
         `problems_of` has the reason."""
         if self.addresses is not None and not self.addresses.has_others():
-            for why in told_by(row).local.values():
+            for why in decode_names(row).local.values():
                 if decode(why, NoFreeAddresses):
                     return why
         networks = [name for name in row["NetworkSettings"]["Networks"] if name in self._joined]
@@ -370,7 +370,7 @@ class SpanningNetworks:
             return ""
         if self.addresses.mode == "local":
             return "STACK_NETWORK=local is set"
-        told = told_by(row)
+        told = decode_names(row)
         if why := told.local.get(network):
             return why
         if why := self._failure or (self._problem if self._joined else ""):

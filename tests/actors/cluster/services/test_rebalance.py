@@ -128,7 +128,7 @@ def test_a_new_leader_goes_on_and_no_replica_is_lost_or_runs_twice(growing: Chec
 
 
 @pytest.mark.parametrize("loss", ["removed", "isolated"])
-def test_a_target_that_goes_ends_what_is_left(growing: CheckedYard, loss: str):
+def test_losing_the_target_node_drops_the_remaining_moves(growing: CheckedYard, loss: str):
     growing.ask(RebalanceRequest(dry_run=False))
     growing.until(lambda: shown(growing)["moved"] == 1)
     if loss == "removed":

@@ -117,7 +117,7 @@ def start_on_the_first_of_three_hosts(system: Virtual, proxy: SimulatedProxy, *h
     return engine
 
 
-def test_a_restart_keeps_the_replicas_here_and_the_hosts_that_lack_their_server() -> None:
+def test_a_restarted_server_keeps_routing_to_local_replicas_and_to_hosts_whose_server_is_down() -> None:
     proxy = SimulatedProxy()
     with Virtual(seed=1) as system:
         start_on_the_first_of_three_hosts(system, proxy, "2", "3").send(PORT_PUBLISHER, serve(1, ONE))
