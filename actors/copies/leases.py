@@ -16,10 +16,16 @@ LOST_MS = 5_000
 """After this silence, the source asks the leader to release it from the heir."""
 STOP_MS, KILL_MS = 15_000, 19_000
 PROMISE_MS = 25_000
+"""Invariant: LOST_MS < STOP_MS < KILL_MS < PROMISE_MS. A source has therefore ended its replicas before the promise of
+any heir expires."""
 
 
 class SourceLeases:
-    """The leases of a source in one epoch, by the host of each target."""
+    """The leases of a source in one epoch, by the host of each target.
+
+    Invariants: every heir is a target, and for every target, `_added_ms <= _renewed_ms`. A refused connection can
+    extend a valid lease, but never revives an expired one.
+    """
 
     def __init__(self) -> None:
         self._heirs: tuple[str, ...] = ()

@@ -31,7 +31,10 @@ class SnapshotId(msgspec.Struct, frozen=True, order=True, array_like=True):
 
 class PoolOrder(msgspec.Struct, frozen=True, kw_only=True):
     """The order that tells a host its role in a `Pool`. See `Pool` for most fields. Hosts are identified by their IDs.
-    Each host stores its order."""
+    Each host stores its order.
+
+    Invariants: `heirs` are among the `targets`. `leaving` volumes are among the `volumes`, and `entering` ones are not.
+    """
 
     stack: str
     id: int

@@ -1,5 +1,9 @@
 """Computes the leader's orders for the members of a group, and its decisions from their reports. Nothing here is
-specific to PostgreSQL."""
+specific to PostgreSQL.
+
+The safety of elections rests on `needed`: any two members include one that has every acknowledged commit, so a member
+that covers two sealed ones, counting itself, has them all. `state/values/standbys.py` has the whole argument.
+"""
 
 from __future__ import annotations
 

@@ -47,7 +47,8 @@ class Member(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Condition(msgspec.Struct, frozen=True, kw_only=True):
-    """The condition of a database with standbys."""
+    """The condition of a database with standbys. `members` always has all three, in the order of their slots. At most
+    one of them `is_primary`, and `is_served` requires one."""
 
     service: str
     volume: str

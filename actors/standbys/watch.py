@@ -133,8 +133,8 @@ class Watch:
     # -- what follows from it
 
     def decide_next(self, now_ms: int, leaving: Collection[int], *, is_backed_up: bool) -> Decision | None:
-        """Return the next entry for the log. `leaving` members should not be the primary. is_backed_up: a backup is
-        reading the volume, for which the primary may be paused."""
+        """Update the timers and suspicions, and return the next entry for the log. `leaving` members should not be the
+        primary. is_backed_up: a backup is reading the volume, for which the primary may be paused."""
         group = self.database.group
         primary = self.database.group.primary
         unwanted = [*leaving, *([] if self._avoided is None else [self._avoided])]

@@ -34,6 +34,11 @@ class Volume(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     differs. is_used: whether a replica may have written to it. Until then, the engine may still turn out to be
     unsuitable, for example because it does not have the image. is_chosen: a user has decided for this engine, so that
     copies on others do not matter.
+
+    Invariants:
+    - `engines` is never empty, and `LOST` is never one of several.
+    - `has_data` implies `is_used`.
+    - Only anonymous volumes can be `is_spare`.
     """
 
     name: str

@@ -47,6 +47,11 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     the backups in the repository, the oldest first; None if they are not known. problem: why the last backup failed.
     checked_ms: when a backup was last restored to check it; check_problem: why that failed. restored, restored_ms: from
     which backup the data was restored, and when; restore_problem: why the last attempt failed.
+
+    Invariants:
+    - A volume has at most one `job`, so its backups, checks and restores never overlap.
+    - Unknown is not empty: "there are no backups" may only be concluded while `is_listed`.
+    - `is_missing` refers to the engine in `seen_on`, and is false without one.
     """
 
     volume: str

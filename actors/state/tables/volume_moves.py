@@ -27,6 +27,11 @@ class VolumeMove(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Volumes that move together, because replicas use them together.
 
     id: the log entry that requested it. source, target: engines. node: the one that the user has named.
+
+    Invariants:
+    - `source` and `target` differ, and `first_round <= round`.
+    - While the move is under way, the place of its volumes stays at `source`, and no other move has any of them.
+    - A move with a `problem` has ended, and holds no replica back.
     """
 
     id: int

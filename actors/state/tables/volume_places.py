@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 
 def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool:
-    """Check that the data of a replica is on the node where it is about to start. A volume that no replica has used
-    before is placed there."""
+    """Claim a replica's volumes for the node where it is about to start, and return whether their data allows that.
+    If so, volumes without a place get one there, and spare ones are in use again."""
     nodes, volumes = tables.nodes, tables.volumes
     engine, own = nodes.engine_of(node), of_slot(service.volumes, slot)
     is_there = (

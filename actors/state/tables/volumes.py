@@ -15,7 +15,17 @@ from .volume_moves import MovingVolumes, VolumeMove
 
 
 class VolumeTable:
-    """The volumes and directories on the engines of `nodes`. The standbys of `databases` hold further copies."""
+    """The volumes and directories on the engines of `nodes`. The standbys of `databases` hold further copies.
+
+    `places` says with which data replicas continue, whereas `found` and `directories` say what engines have reported.
+
+    Invariants:
+    - An engine's list of volumes never moves a place to that engine. But a `LOST` place that is not `is_chosen` is
+      deleted when the volume turns up.
+    - A volume without a place starts nowhere while several engines have different data of it.
+    - No replica starts with a leftover (`moving`), even if its engine still lists the volume.
+    - Whatever changes where replicas may start has to raise `nodes.placement_version`.
+    """
 
     def __init__(self, nodes: NodeTable, databases: DatabaseTable) -> None:
         self.nodes = nodes
@@ -65,7 +75,8 @@ class VolumeTable:
             self.nodes.placement_version += 1
 
     def record_found_volumes(self, engine: str, names: tuple[str, ...]) -> bool:
-        """Record the volumes that an engine has. Returns whether this is news."""
+        """Store an engine's list of volumes, and delete the place of each lost volume that may continue with this copy.
+        Returns whether the list has changed."""
         if self.found.get(engine, None if self.lists_volumes else ()) == names:
             return False
         self.found[engine] = names

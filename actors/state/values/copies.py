@@ -48,7 +48,17 @@ class Takeover(msgspec.Struct, frozen=True, kw_only=True):
 
 class Pool(msgspec.Struct, frozen=True, kw_only=True):
     """The volumes of a stack that are copied together. `id`, `epoch` and `revision` are the log entries that created
-    this record, that last changed its source, and that last changed anything."""
+    this record, that last changed its source, and that last changed anything.
+
+    Invariants:
+    - `id <= epoch <= revision`. A step that was decided for an earlier revision has no effect.
+    - An engine has at most one role: `source`, target or `retired`.
+    - The place of all `volumes` is the `source`.
+    - Every heir has a copy. A new source, or a conversion of volumes, leaves no heirs, because earlier copies may lack
+      data.
+    - The `successor` is a target, and `is_chosen` requires one.
+    - `is_unused` requires `converting` volumes, and a `handover` requires `volumes`.
+    """
 
     stack: str
     id: int

@@ -43,6 +43,11 @@ class Group(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     counts_from: a member that has returned to an old copy lacks what its previous disk has confirmed. It only counts in
     elections once it has a record of this epoch or a later one.
+
+    Invariants:
+    - `epoch` never decreases, and has at most one primary, so another primary needs a new epoch.
+    - While there is a `primary`, `line` ends with `epoch`.
+    - Only the `founder` can be elected. Once it is None, it stays None, and every election needs two sealed members.
     """
 
     epoch: int = 1
@@ -113,6 +118,8 @@ class Database(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
     passed_over: the members that a user does not want as the next primary. rebuilding: a standby that a user wants to
     delete its data in this epoch.
+
+    Invariants: `engines` has an item for each member, and no two members share an engine.
     """
 
     service: str
