@@ -11,7 +11,7 @@ from raftyard.actors.parsing.printable import printable
 from ..wrapping import terminal_width, wrap_words
 
 Answer = dict[str, Any]
-"""An answer whose fields nothing checks. Prefer the types in `actors/responses.py`, and import them only for type
+"""An answer whose fields nothing checks. Prefer the types in `actors/responses/`, and import them only for type
 checkers: at run time, they would double the time of a short command."""
 Cell = str | float | Mapping[str, Any] | Sequence[Any] | None
 Row = TypeVar("Row", bound=Mapping[str, Any], contravariant=True)
