@@ -12,7 +12,8 @@ from msgspec.structs import replace
 from served_simulation import serve_simulation
 
 from raftyard.actors.errors import InvalidRequest, RaftyardError
-from raftyard.actors.problems import copies as copy_problems, services as service_problems
+from raftyard.actors.problems import copies as copy_problems
+from raftyard.actors.problems.services import wording
 from raftyard.actors.projects import loader
 from raftyard.actors.runtimes.simulated.images import DECLARES_VOLUME
 from raftyard.actors.scenarios import Simulation
@@ -235,7 +236,7 @@ def test_a_source_without_its_pool_is_an_outage_and_offers_the_copy(shop, monkey
     assert "raftyard volume use shop_data" in shop.wait_for("pool-closed")
     shop.sim.wait(3)
     assert [*shop.problems()] == ["pool-closed"], "replicas may wait for a pool for a moment"
-    monkeypatch.setattr(service_problems, "POOL_WAIT_S", 1)
+    monkeypatch.setattr(wording, "POOL_WAIT_S", 1)
     assert shop.problems()["cannot-start"]["stops"] == "service"
 
 
