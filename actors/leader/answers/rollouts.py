@@ -393,6 +393,8 @@ def _map_sites_in_front(source: Source, stack: str) -> dict[str, list[SiteInFron
     for site in table.of_stack(stack):
         if not _has_visitors(site) or not _is_judged(site) or _is_being_replaced(site):
             continue
+        if site.departure is not None:
+            continue  # It belongs to the previous release, and may have lost what it needs.
         replaced = [needed for needed in list_with_dependencies(table, site) if _is_being_replaced(needed)]
         running_s = min([_measure_running_s(source, needed) for needed in replaced], default=0.0)
         in_front = SiteInFront(name=site.name, version=(site.data_number, site.template), running_s=running_s)

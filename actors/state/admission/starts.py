@@ -6,8 +6,11 @@ from collections.abc import Iterator
 from itertools import chain
 
 from ..services.dependencies import is_met
+from ..services.starts.evidence import without_hiding_restart
+from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, list_jobs
+from ..values.task_states import TaskState
 from .gate import is_in_way_of_step, waits_for
 from .halts import Halt, find_halt
 from .needs import is_forgiven, search_halt
@@ -19,11 +22,20 @@ def waits_to_start(tables: ClusterTables, service: Service, met: Met | None = No
     if service.spec.is_job and service.departure is not None:
         return iter([Wait("its removal")])  # It only finishes the runs that have begun.
     has_older = tables.version_to_start(service) not in (None, service.next_template)
-    if not has_older:
+    if not has_older or _had_ended(service):
         return take_first_stage(waits_for(tables, service, met), _list_start_order(tables, service))
     if is_in_way_of_step(tables, service):
         return waits_for(tables, service, met)
     return _list_start_order(tables, service)
+
+
+def _had_ended(service: Service) -> bool:
+    """Check whether a service without restarts had exited before its update. It may be a migration, whose older version
+    must not run again."""
+    if service.update is None or without_hiding_restart(service, service.spec.restart).condition != "none":
+        return False
+    ends = [end for end in exit_history.newest(service.history, 1) if end.at_ms <= service.update.started_ms]
+    return any(end.state in (TaskState.COMPLETE, TaskState.FAILED) for end in ends)
 
 
 def find_cause(tables: ClusterTables, service: Service) -> Halt | None:

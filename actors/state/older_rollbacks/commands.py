@@ -19,7 +19,7 @@ from ..specs.service import ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.kept_settings import complete_spec
 from ..tables.services import Service, version_of_stack, with_count_of
-from ..tables.volume_places import image_is_known
+from ..tables.volume_places import record_image_volumes
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
@@ -197,7 +197,7 @@ def _restore_details(tables: ClusterTables, change: Change, definition: Definiti
     else:
         deployments.keep_deployment(tables, service.stack, change.index)
         replace_image(tables, change, service, definition.image)
-    image_is_known(tables, service, has_volumes=definition.has_volumes)
+    record_image_volumes(tables, service, has_volumes=definition.has_volumes)
     change.touch(tables.replicas_of(service).node_numbers())
 
 

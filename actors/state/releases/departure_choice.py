@@ -171,6 +171,8 @@ def _list_obstacles(timeline: Timeline, service: Service, specs: Mapping[str, Se
     obstacles = []
     for name, spec in specs.items():
         member = timeline.services.get(name)
+        if member is not None and _has_yet_to_start(timeline.tables, member):
+            member = None  # The leaving service may be the reason, so they have never shared anything.
         earlier = [obstacle for obstacle in known if obstacle.successor == name]
         shared = [] if member is None else list_conflicts(stack, leaver, NamedSpec(name, member.spec))
         contested = [(obstacle.resource, obstacle.name) for obstacle in earlier]
@@ -179,6 +181,11 @@ def _list_obstacles(timeline: Timeline, service: Service, specs: Mapping[str, Se
             if (resource, what) in contested or (resource, what) not in shared:
                 obstacles.append(Obstacle(successor=name, resource=resource, name=what, is_new=is_new))
     return tuple(obstacles)
+
+
+def _has_yet_to_start(tables: ClusterTables, service: Service) -> bool:
+    is_due = bool(service.replicas) and not service.spec.is_job
+    return is_due and not service.history and not tables.replicas_of(service).at_least(TaskState.STARTING)
 
 
 def seems_to_listen(service: Service, services: list[Service]) -> bool:

@@ -19,7 +19,7 @@ from ..specs.service import is_same_template
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, is_completed, version_of_stack
 from ..tables.versions import pinned_image, remember_image, set_image
-from ..tables.volume_places import image_is_known
+from ..tables.volume_places import record_image_volumes
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
@@ -180,5 +180,5 @@ def _restore_details(tables: ClusterTables, change: Change, service: Service, de
         replace_image(tables, change, service, definition.image)
     else:
         set_image(service, definition.image)
-    image_is_known(tables, service, has_volumes=definition.has_volumes)
+    record_image_volumes(tables, service, has_volumes=definition.has_volumes)
     change.touch(tables.replicas_of(service).node_numbers())

@@ -147,7 +147,7 @@ def apply_engine_report(tables: ClusterTables, change: Change, number: int, *, w
     tables.give_up(gone)
 
 
-def image_is_known(tables: ClusterTables, service: Service, *, has_volumes: bool) -> bool:
+def record_image_volumes(tables: ClusterTables, service: Service, *, has_volumes: bool) -> bool:
     """Record whether the image of a service declares volumes, and return whether that is new. The service's containers
     are only created afterwards."""
     if has_volumes and tables.rules >= Rules.VANISHED_VOLUMES_WAIT:

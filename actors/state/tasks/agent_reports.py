@@ -17,7 +17,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, MemoryKill, with_exits, with_kill
 from ..tables.notices import take_notices
 from ..tables.services import Service
-from ..tables.volume_places import apply_engine_report, image_is_known
+from ..tables.volume_places import apply_engine_report, record_image_volumes
 from ..values.changes import Change
 from ..values.commands import Ended, Observe, Pin
 from ..values.records import Outcome
@@ -86,7 +86,7 @@ def _take_volumes(tables: ClusterTables, service: Service, pin: Pin) -> bool:
     has_other_paths = service.volume_paths != pin.volume_paths
     if has_other_paths:
         service.volume_paths = pin.volume_paths
-    return image_is_known(tables, service, has_volumes=pin.has_volumes) or has_other_paths
+    return record_image_volumes(tables, service, has_volumes=pin.has_volumes) or has_other_paths
 
 
 def _take_exit(tables: ClusterTables, change: Change, node: int, ended: Ended) -> bool:

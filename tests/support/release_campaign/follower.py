@@ -102,9 +102,9 @@ class ChangeFollower:
             return self.world.ask(r.DescribeRemoval(service=change.subjects[0]))
         if change.verb == "restore":
             return self._judge_restore(change)
-        return self.world.ask(
-            r.DescribeRollout(services=versions_in([change.answer]), max_monitor_s=change.max_monitor_s)
-        )
+        # A command may be aimed at a leaving service, which the answer about a stack does not count.
+        versions = versions_in([change.answer]) or versions_in(change.answer["services"])
+        return self.world.ask(r.DescribeRollout(services=versions, max_monitor_s=change.max_monitor_s))
 
     def _judge_restore(self, change: OperatorChange) -> dict[str, Any]:
         backups = self.world.ask(r.DescribeVolumeBackups(volume=change.listed["volume"]))

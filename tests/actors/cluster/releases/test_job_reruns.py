@@ -129,8 +129,8 @@ def test_a_rerun_that_was_withdrawn_is_made_up_for():
     assert (count_reruns(0), count_reruns(1)) == (1, 1)
 
 
-def with_short_form(shop, release, exit_code, **keys):
-    simulate = {"simulate": {"run_s": 8, "exit_code": exit_code}}
+def with_short_form(shop, release, exit_code, run_s=8, **keys):
+    simulate = {"simulate": {"run_s": run_s, "exit_code": exit_code}}
     migrate = {"image": f"shop:{release}", "x-raftyard": simulate, **keys}
     return {"migrate": migrate, "web": shop.services(release)["web"] | {"depends_on": ["migrate"]}}
 
@@ -142,6 +142,16 @@ def test_a_migration_in_the_short_form_fails_once_in_each_release(shop):
     assert shop.migrations == [1, 2, 3]
     [problem] = shop.problems()
     assert problem["kind"] == "exited" and "condition: service_completed_successfully" in problem["reason"]
+
+
+@pytest.mark.parametrize("keys", [{}, {"restart": "no"}], ids=str)
+def test_its_previous_version_does_not_run_again_while_the_new_one_waits(shop, keys):
+    for release, exit_code in ((1, 0), (2, 1), (3, 0)):
+        services = with_short_form(shop, release, exit_code, run_s=1, depends_on=["db"], **keys)
+        db = {"image": f"db:{release}", "restart": "always", "x-raftyard": {"simulate": {"start_s": 1}}}
+        shop.follow(shop.deploy(services | {"db": db}))
+        shop.wait(2)
+    assert shop.migrations == [1, 2, 3]
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,8 @@ class OutcomesAreTrue(PromiseChecker):
             return
         for release in releases:
             number, outcome = release["number"], release["outcome"]
-            self.require(outcome == "failed" or number not in self._failed, f"release {number} has become {outcome}")
+            is_failure = outcome in ("failed", "crashing")
+            self.require(is_failure or number not in self._failed, f"release {number} has become {outcome}")
             if outcome == "worked":
                 self._check_success(release)
         self._failed |= {release["number"] for release in releases[1:] if release["outcome"] == "failed"}

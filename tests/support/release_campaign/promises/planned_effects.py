@@ -25,6 +25,7 @@ class EffectsArePlanned(PromiseChecker):
     Exceptions:
     - What the operator names in a command, such as the service to stop, needs no plan. Neither does its step.
     - Whoever removes a site also removes the guards that it has given its predecessor.
+    - The restart of a step is over before that of its service, whose spare replica may end during the next change.
     """
 
     name = "effects are planned"
@@ -152,11 +153,15 @@ class EffectsArePlanned(PromiseChecker):
             counts.setdefault(container.service, Counter())[version] += 1
         return counts
 
+    def _has_lost_spare(self, name: str, counts: dict[Any, int]) -> bool:
+        [wanted] = [service["replicas"] for service in self.world.list_services() if service["name"] == name]
+        return sum(counts.values()) == wanted < self._at_rest[name].total()
+
     def find_debt(self) -> str:
         now, planned = self._count_working(), self._list_planned()
         for service in sorted((now.keys() | self._at_rest.keys()) - planned):
             before, after = dict(self._at_rest.get(service, {})), dict(now.get(service, {}))
-            if before != after:
+            if before != after and not (before.keys() == after.keys() and self._has_lost_spare(service, after)):
                 return f"{service} was in no plan, but has changed from {before} to {after}"
         return ""
 

@@ -23,6 +23,7 @@ class RepairsArePossible(PromiseChecker):
     - `up --no-deps` and `service update` only have to succeed for a server that has run. Its needs must have worked in
       their wanted versions, except that `--no-deps` ignores those that have failed. One that hangs has not.
     - A service only has to return if no release has come since it was turned off, and the servers that it needs work.
+    - `start` uses the admitted version, even if that is broken and an older one was still serving before the stop.
     - A cron run may wait while a server that it needs is down, if it is the first one since the service was started.
     - A change may stay in progress while a program hangs or keeps crashing, or an update was paused on request.
     - `up SERVICE` removes nothing, so it may wait for a service that has the same volume under its previous name.
@@ -150,7 +151,9 @@ class RepairsArePossible(PromiseChecker):
         if change is None:
             return ""
         working = {run.service for run in self.world.list_working()}
-        for service in sorted(self._returning - working):
+        started = [run for run in self.world.runs.values() if run.started_s >= change.began_s]
+        broken = {run.service for run in started if not run.program.is_sound}
+        for service in sorted(self._returning - working - broken):
             if working.issuperset(_list_needed_servers(service, change)):
                 return f"{service} was turned off and on, and has not returned"
         if change.verb != "run" or change.subjects[0] not in self._scheduled:

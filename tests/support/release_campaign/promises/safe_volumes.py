@@ -32,9 +32,12 @@ class VolumesAreSafe(PromiseChecker):
         """The position of the present cluster's first use."""
         self._restores: list[OperatorChange] = []
         self._changes_since_deployment: list[OperatorChange] = []
+        self._may_go_back = False
+        """Whether the operator has accepted an older database, which has not started since, as it may be stopped."""
 
     def note_change(self, change: OperatorChange) -> None:
         self._plans.changes.append(change)
+        self._may_go_back |= change.has_consent("db", OLDER_PROGRAM)
         if change.verb == "deploy" and not change.subjects:
             self._changes_since_deployment = []
         self._changes_since_deployment.append(change)
@@ -108,7 +111,8 @@ class VolumesAreSafe(PromiseChecker):
         if not writers or role_of(use.wanted.service) != "db":
             return
         last, builds = writers[-1], self.world.builds
-        if builds[use.wanted.spec.image].tag < builds[last.wanted.spec.image].tag:
+        may_go_back, self._may_go_back = self._may_go_back, False
+        if builds[use.wanted.spec.image].tag < builds[last.wanted.spec.image].tag and not may_go_back:
             has_consent = self._has_consent(use, OLDER_PROGRAM) or self._is_restored_since(self._list_earlier(use)[-1])
             self.require(has_consent, f"{_describe(use)} runs on {use.name}, which {_describe(last)} has opened")
 

@@ -22,6 +22,7 @@ class SuccessIsTrue(PromiseChecker):
     - A cron service need not have run.
     - A replica of another version may still be finishing its start, without clients.
     - A verdict is not judged once a later change has overtaken it.
+    - `up SERVICE` removes nothing, so a site that has returned after a failed rename keeps the visitors.
     """
 
     name = "success is true"
@@ -56,6 +57,9 @@ class SuccessIsTrue(PromiseChecker):
         wanted = {service["name"]: service["replicas"] for service in change.answer.get("services", [change.answer])}
         for service, image in change.images.items():
             if not wanted.get(service) or role_of(service) == CRON:
+                continue
+            visited = {site.service for site in self.world.list_visited()}
+            if change.subjects and role_of(service) == "site" and visited - {service}:
                 continue
             served_s = self._served_s.get((service, image))
             is_recent = served_s is not None and (is_disturbed or verdict_s - served_s <= NEWS_S)
