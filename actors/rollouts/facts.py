@@ -83,7 +83,7 @@ class RolloutFacts(TypedDict):
     began_update: bool
     """Whether the last update, if there is any, is the result of this change."""
     age_s: float
-    """The time since the change. 0 if it is unknown, or if the change has created no version."""
+    """The time since the change. 0 if it is unknown, or if the change has created neither a version nor a release."""
     pulling: int
     """How many of its placed replicas wait for their image."""
     stable_s: float

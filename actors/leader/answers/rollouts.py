@@ -150,6 +150,9 @@ def _gather_facts(
     }
     release = _find_release(source, name, log_index)
     facts["is_changed"] = record.updated_index >= (log_index if release is None else release.origin.index)
+    if release is not None and release.origin.at_ms and source.loop is not None and record.updated_index < log_index:
+        # The release may have retried it, and that attempt can fail before anybody asks.
+        facts["age_s"] = max(0, source.loop.term.wall_ms() - release.origin.at_ms) / 1_000
     if record.update is not None:
         facts["update_age_s"] = (now_ms - record.update.started_ms) / 1_000
     undoable = list_undoable(record.stack, log_index)

@@ -6,7 +6,8 @@ from release_campaign.history import draw_history
 from release_campaign.player import OperatorPlayer
 from release_campaign.search import Played, describe_failure, play_history, play_seeds
 
-SLICE = range(1, 9)
+SLICE = (*range(1, 6), 433, 554, 996)
+"""The last three have found faults in renames, and in the verdict on a retry."""
 ALL_SEEDS = range(1, 1_001)
 
 
