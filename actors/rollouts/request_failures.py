@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 from ..programs.proxy.agreed import OVERDUE_S, SLOW_S
@@ -158,13 +159,23 @@ def judge_dependency(
     before. The new version has been running for `running_s`, and ready for `ready_s`, if it is known to be ready."""
     # A sample reaches back, and may have the errors of the replacement.
     counted_s = (running_s if ready_s is None else ready_s) - LATEST_S
-    judgement = judge_release([sample for sample in since if sample.age_s < counted_s], before)
+    judgement = judge_release([sample for sample in since if sample.age_s < counted_s], _since_recovery(before))
     if judgement.failure and ready_s is None and running_s < MAX_START_S:
         return Judgement(is_in_doubt=True)
     # Until a sample counts, the update must not end while requests fail.
     if running_s and counted_s < LATEST_S and not judgement.failure:
         return Judgement(is_in_doubt=_has_begun_to_fail(sorted(since)))
     return judgement
+
+
+def _since_recovery(samples: Iterable[Sample]) -> list[Sample]:
+    """Drop an outage that has ended, and all before it. The site's errors during an earlier release are not its own."""
+    latest_first = sorted(samples)
+    recovered = [*takewhile(lambda sample: sample.good or not sample.failed, latest_first)]
+    working = [sample for sample in recovered if sample.good]
+    if not working or len(recovered) == len(latest_first):
+        return latest_first
+    return [sample for sample in recovered if sample.age_s < working[-1].age_s] or working
 
 
 # -- whether most requests fail. From here on, the latest sample comes first.

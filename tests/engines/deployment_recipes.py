@@ -59,6 +59,8 @@ YOYO = "noted migrate python3 -m yoyo apply --batch --database postgresql://post
 SQITCH = "sh -c 'cd /src/sqitch && noted migrate sqitch deploy db:pg:postgres && pg_dump -s >../schema-$$(date +%s)'"
 DATABASE = {"db": {"condition": "service_healthy"}}
 AFTER_MIGRATION = {"depends_on": {"migrate": {"condition": "service_completed_successfully"}}}
+SHARED_LOG = {"type": "bind", "source": "./log", "target": "/log", "x-raftyard": {"shared": True}}
+"""For a service that should count as having no data."""
 SHORT_FORM = {"depends_on": ["migrate"]}
 
 

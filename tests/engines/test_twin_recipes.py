@@ -17,6 +17,7 @@ from deployment_recipes import (
     ALEMBIC,
     DJANGO,
     DOCKERFILE,
+    SHARED_LOG,
     SHORT_FORM,
     SQITCH,
     STATEMENTS,
@@ -53,7 +54,9 @@ RECIPES = {
         },
         keeps_serving("migrate:3"),
     ),
-    "django-entrypoint": Recipe({"web": site(f"sh -c '{DJANGO} && exec serve'")}, keeps_serving("migrate:3")),
+    "django-entrypoint": Recipe(
+        {"web": site(f"sh -c '{DJANGO} && exec serve'", volumes=[SHARED_LOG])}, keeps_serving("migrate:3")
+    ),
     "django-exec-after-up": Recipe({"web": site()}, script=("up -d", f"exec -T web {DJANGO}")),
     "alembic-run-before-up": Recipe(
         {"web": site()},
@@ -61,7 +64,7 @@ RECIPES = {
         script=(f"run [--from-file] --rm -T web {ALEMBIC}", "up -d"),
     ),
     "alembic-short-form": Recipe({"migrate": app(ALEMBIC), "web": site(**SHORT_FORM)}),
-    "alembic-pre-start": Recipe({"web": site(pre_start=[{"command": ALEMBIC}])}, keeps_serving("migrate:3")),
+    "alembic-pre-start": Recipe({"web": site(pre_start=[{"command": ALEMBIC}])}),
     "django-tool-in-profile": Recipe(
         {"migrate": app(DJANGO, profiles=["tools"]), "web": site()},
         first_script=("up -d", "[up] [--scale] [migrate=0] [migrate]", "run --rm -T migrate"),
@@ -90,7 +93,7 @@ RECIPES = {
     ),
     "nginx-in-front": Recipe(
         {
-            "web": app("serve", environment={"BROKEN": "3"}),
+            "web": app("serve", environment={"BROKEN": "3"}, volumes=[]),
             "front": site(
                 "nginx -c /app/nginx.conf -g 'daemon off;'", image="recipes:1", depends_on=["web"], restart="always"
             ),

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from ..access.domain_guards import guards_of
 from ..domains.kept_guards import keep_guards_since
+from ..services.retries import count_lasting_reruns
 from ..services.volume_sharing import written_volumes
 from ..specs.backups import keep_backup_additions
 from ..specs.kept_settings import keep_in_rollback, request_rollback
@@ -324,7 +325,9 @@ def _keep_present_settings(timeline: Timeline, versions: Versions) -> dict[str, 
         if name in running and spec.backups:
             spec = replace(spec, backups=keep_backup_additions(spec.backups, running[name].spec.backups))
         if name in running:
-            spec = replace(spec, reruns=running[name].spec.reruns)  # Mounted files are not rolled back.
+            spec = replace(
+                spec, reruns=count_lasting_reruns(timeline.services[name])
+            )  # Mounted files are not rolled back.
         if name in running and _has_current_build(timeline, name, version):
             spec = replace(spec, force_update=running[name].spec.force_update)
         kept[name] = replace(version, spec=spec)

@@ -10,7 +10,7 @@ from ..services import commands as service_commands, served, updates
 from ..services.image_lookups import replace_image
 from ..services.order import older_order, withdrawals
 from ..services.outcomes import record_outcome
-from ..services.retries import is_mere_rerun, retry_failures
+from ..services.retries import retry_failures
 from ..services.stacks import put_stack
 from ..services.standby_checks import check_standbys
 from ..services.stopping import stop_replicas
@@ -58,7 +58,7 @@ def _restore_definitions(tables: ClusterTables, change: Change, command: c.Resto
         if not service.may_fail:
             retry_failures(tables, change, service)
         tables.services.settle(service)
-    else:
+    elif not withdrawals.take_back_rerun(tables, change, service, definition.spec):
         _check_service(tables, service, definition)
         _return_service(tables, change, service, definition)
     return Outcome(services=True, version=tables.services.known(definition.name).version)
@@ -87,14 +87,14 @@ def _deploy_definitions(tables: ClusterTables, change: Change, command: c.Restor
     if change.is_limited:
         check_owner(tables, deployment, (command.stack,))
     templates = {service.name: service.template for service in tables.services.of_stack(command.stack)}
+    for definition in command.services:
+        if (job := tables.services.find(definition.name)) is not None:
+            withdrawals.take_back_rerun(tables, change, job, definition.spec)
     put_stack(tables, change, deployment, command.stays_stopped)
     for definition in command.services:
         _restore_details(tables, change, tables.services.known(definition.name), definition)
     for definition in command.services:  # Another image also renews the pre_start steps of its service.
         mark_restored(tables.services.known(definition.name), definition, templates.get(definition.name))
-    restored = [tables.services.known(definition.name) for definition in command.services]
-    reruns = [service for service in restored if service.awaits_admission and is_mere_rerun(service)]
-    withdrawals.withdraw(tables, change, reruns, command.name)
 
 
 def mark_restored(service: Service, definition: Definition, template_before: int | None) -> None:

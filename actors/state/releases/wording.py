@@ -17,7 +17,7 @@ _FIELD_NAMES = {
     "update": "update_config",
     "rollback": "rollback_config",
     "container_labels": "labels",
-    "reruns": "run again",
+    "reruns": "new run",
 }
 
 

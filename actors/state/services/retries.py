@@ -36,6 +36,13 @@ def is_mere_rerun(job: Service) -> bool:
     return replace(job.previous[1], reruns=job.spec.reruns) == job.spec
 
 
+def count_lasting_reruns(job: Service) -> int:
+    """Return the `reruns` that a rollback leaves a job with. It takes back a rerun that is waiting or has failed."""
+    if job.previous is not None and is_mere_rerun(job) and not (job.placed or job.completed):
+        return job.previous[1].reruns
+    return job.spec.reruns
+
+
 def start_completed(tables: ClusterTables, service: Service) -> bool:
     """Start the replicas again that have exited with code 0, and return whether there are any."""
     if not service.completed:

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ...specs.service import ServiceSpec
 from ...tables import restarts
 from ...tables.cluster_tables import ClusterTables
 from ...tables.services import Service, depends_on
 from ...tables.versions import only_restarts, previous_template
 from ...values.changes import Change
 from .. import served, updates
+from ..retries import is_mere_rerun
 
 
 def list_waiting(tables: ClusterTables, rejected: Service) -> list[Service]:
@@ -41,14 +43,23 @@ def withdraw(tables: ClusterTables, change: Change, waiting: Iterable[Service], 
             service.withdrawn_for = rejected
 
 
-def _return_to_admitted(tables: ClusterTables, change: Change, service: Service) -> None:
+def _return_to_admitted(tables: ClusterTables, change: Change, service: Service, *, is_task: bool = False) -> None:
     updates.roll_back(service, change, tables.clock_ms, keeps_count=True)
     service.withdrawn_for = ""
-    if service.spec.mode == "replicated-job" and not tables.replicas_of(service):
+    if (service.spec.mode == "replicated-job" or is_task) and not tables.replicas_of(service):
         # That version has completed, and may be a migration, which must not run again unasked.
         service.set_restarts(restarts.completed([*range(1, service.replicas + 1)], tables.clock_ms))
     tables.suspect((service.number,))
     tables.services.settle(service)
+
+
+def take_back_rerun(tables: ClusterTables, change: Change, job: Service, restored: ServiceSpec) -> bool:
+    """Return a job to the version before its rerun without running it, if a rollback asks for just that."""
+    if job.previous is None or job.previous[1] != restored or not is_mere_rerun(job):
+        return False
+    job.admitted = previous_template(job)
+    _return_to_admitted(tables, change, job, is_task=True)
+    return True
 
 
 def withdraw_if_rolled_back(tables: ClusterTables, change: Change, service: Service, template_before: int) -> None:

@@ -85,17 +85,26 @@ def test_without_a_record_the_job_only_runs_if_it_is_named_alone(shop):
     assert shop.migrations == [1, 1]
 
 
-@pytest.mark.parametrize("fails", [False, True])
-def test_files_alone_never_repeat_a_job_in_a_rollback(shop, fails):
+@pytest.mark.parametrize(
+    ("release", "fails", "undone"), [(2, False, ""), (2, True, ""), (1, True, ""), (2, True, "migrate")]
+)
+def test_files_alone_never_repeat_a_job_in_a_rollback(shop, release, fails, undone):
     deploy(shop, 1, {FIRST: None})
-    deployed = begin(shop, 2, {SECOND: None})
-    shop.sim.pass_until(shop.sim.now_ns + 10**10, lambda: bool(shop.running("migrate")))
+    deployed = begin(shop, release, {SECOND: None})
+    while not shop.running("migrate"):
+        shop.wait(0.25)
     shop.wait(0.25)
     shop.end("migrate", int(fails))
     assert shop.follow(deployed)["state"] == ("failed" if fails else "succeeded")
 
-    assert shop.roll_back()["state"] == "succeeded"
-    assert (shop.migrations, shop.running("web"), shop.running("worker")) == ([1, 1], {1}, {1})
+    assert shop.roll_back(undone)["state"] == "succeeded"
+    shop.wait(2)
+    assert (shop.migrations, shop.running("web"), shop.problems()) == ([1, 1], {1}, [])
+    releases = shop.sim.ask(r.DescribeReleases(stack="shop"), "releases")["results"]
+    assert [release["outcome"] for release in releases] == ["worked", "failed" if fails else "worked", "worked"]
+
+    deploy(shop, release, {SECOND: None})
+    assert len(shop.migrations) == 2 + fails
 
 
 @pytest.mark.parametrize("undone", ["", "db"])

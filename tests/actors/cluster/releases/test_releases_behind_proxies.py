@@ -31,6 +31,14 @@ def test_only_errors_after_the_dependency_is_ready_count(seconds, running_s, rea
     assert ("fails" if judgement.failure else "doubt" if judgement.is_in_doubt else "") == expected
 
 
+def test_the_outage_of_an_earlier_release_excuses_nothing():
+    outage = [Sample(age_s, errors=10) for age_s in range(13, 20)]
+    before = [Sample(11, good=2), Sample(12, good=1, errors=9), *outage, *WORKED]
+    since = [Sample(age_s, errors=10) for age_s in range(8)]
+    assert judge_dependency(since, before, running_s=6, ready_s=6).failure
+    assert not judge_dependency(since, outage, running_s=6, ready_s=6).failure
+
+
 def release_api(shop, release, *, breaks_site, depends_on=("api",), ratio=0):
     """Deploy the unchanged site `web` with a new `api`, and return the verdict."""
     api = {"image": f"shop:{release}", "healthcheck": {"test": "true", "interval": "500ms"}}
