@@ -146,7 +146,7 @@ def _name_uncertain_jobs(before: StackDetail, deployed: StackDetail, after: Stac
     for job in after["services"]:
         if job["name"] in deployed.get("uncertain_jobs", ()) and job["version"] == versions.get(job["name"]):
             name = job["name"].removeprefix(f"{after['name']}_")
-            why = f"{name} was not run again, because the files that it mounts could not be compared"
+            why = f"{name} was not run again, because some files that it mounts could not be compared"
             echo_note(f"{why}; if it has new work, use `raftyard up {name}`")
 
 

@@ -77,6 +77,7 @@ RECIPES = {
     "psql-mounted-short-form": Recipe({"migrate": tool("noted migrate apply-sql"), "web": site(**SHORT_FORM)}),
     "yoyo-named-first": Recipe(
         {"migrate": tool(YOYO), "web": site()},
+        keeps_serving("migrate:1"),
         script=("up [--wait] migrate", "up -d --no-deps web"),
     ),
     "alembic-then-seed": Recipe(
