@@ -168,6 +168,7 @@ class RecipeProject(TwinProject):
     def _has_settled(self) -> bool:
         project = f"label=com.docker.compose.project={self.folder.name}"
         names = self.try_to(f"docker ps -f {project} --format {{{{.Names}}}}") or ""
+        names = names.replace(self.folder.name, "")
         is_migrating = any(name in names for name in ("migrate", "seed", "pre_start"))
         return not is_migrating and ("-web-" not in names or self._visit() != "down")
 
