@@ -58,6 +58,7 @@ def test_the_table_names_what_is_down_and_the_limits_set_the_exit_code() -> None
     assert "lose-node_0: volume ./data: all lost (--max-data-loss)" in result.stderr
 
 
+@pytest.mark.release("long-tests")
 def test_a_start_time_lengthens_a_release_and_the_advised_lines_remove_its_downtime(project: Path) -> None:
     command = "rehearse --seeds 1 --event good-release --start-time web=8s --json --max-downtime 5"
     report = json.loads(run(command, code=1).stdout)
@@ -69,6 +70,7 @@ def test_a_start_time_lengthens_a_release_and_the_advised_lines_remove_its_downt
     assert json.loads(run(command).stdout)["events"][0]["services"]["shop_web"]["verdict"] == "stays-up"
 
 
+@pytest.mark.release("long-tests")
 def test_the_saved_advice_gives_the_promised_table_with_the_printed_files(
     project: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -94,6 +96,7 @@ def test_the_saved_advice_gives_the_promised_table_with_the_printed_files(
     assert json.loads(run(again).stdout)["events"] == report["advised"]["events"]
 
 
+@pytest.mark.release("long-tests")
 def test_the_report_fits_100_columns_and_its_file_names_the_costs_too(project: Path) -> None:
     (project / "conf").mkdir()
     (project / "conf/site.conf").write_text("server {}")

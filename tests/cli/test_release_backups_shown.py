@@ -72,6 +72,7 @@ def test_a_failure_and_a_rollback_print_commands_that_work(shop):
     assert "shop_data restored" in shop.run(restore)
 
 
+@pytest.mark.release("long-tests")
 def test_every_caller_keeps_half_of_its_limit(shop):
     shop.repositories.takes_s["backup"] = 1_000
     output = " ".join(shop.up(2, "--timeout 40").split())

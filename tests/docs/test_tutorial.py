@@ -21,10 +21,11 @@ PAGES = {
         "docs/troubleshooting.md",
     ),
 }
+MARKS = {"scenarios": pytest.mark.release("long-tests")}
 
 
 @pytest.mark.timeout(400)  # half a minute of CPU, which a busy machine makes minutes of
-@pytest.mark.parametrize("pages", PAGES.values(), ids=PAGES)
+@pytest.mark.parametrize("pages", [pytest.param(PAGES[name], id=name, marks=MARKS.get(name, ())) for name in PAGES])
 def test_every_command_of_a_page_does_and_prints_what_the_page_shows(pages: tuple[str, ...], tmp_path: Path) -> None:
     Reader(tmp_path).follow(*pages)
 

@@ -99,6 +99,7 @@ class Operator:
         assert len(self.engine.containers(filters={"volume": self.volume})) == 1
 
 
+@pytest.mark.release("long-engine-tests")
 @pytest.mark.parametrize("rounds", [1, pytest.param(4, marks=pytest.mark.extended)])
 def test_mistakes_cost_no_data(raftyard: Raftyard, tmp_path: Path, rounds: int) -> None:
     seed = int(os.environ.get("RAFTYARD_SEED", "1"))

@@ -58,6 +58,7 @@ def laptop(raftyard: Raftyard, tmp_path: Path) -> Iterator[Raftyard]:
             sshd.terminate()
 
 
+@pytest.mark.release("long-engine-tests")
 def test_a_build_reaches_the_server_without_a_registry(raftyard: Raftyard, laptop: Raftyard, tmp_path: Path):
     project, port = tmp_path / "project", raftyard.port + 50
     (project / "compose.yaml").write_text(COMPOSE % port)

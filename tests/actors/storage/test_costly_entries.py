@@ -9,7 +9,7 @@ from disk_yard import DiskYard
 from raftyard.actors.member import snapshot_policy
 from raftyard.actors.requests import ChangeService
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 
 def call(yard, times):

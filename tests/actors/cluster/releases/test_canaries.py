@@ -91,6 +91,7 @@ def running_shop(hosts=1, like_compose=True, **services):
 SHAPES = pytest.mark.parametrize(("hosts", "replicas"), [(1, 1), (1, 3), (3, 1), (3, 3)])
 
 
+@pytest.mark.release("long-tests")
 @SHAPES
 def test_a_bad_release_ends_no_old_replica_and_a_good_one_fails_no_request(hosts, replicas, monkeypatch):
     monkeypatch.setattr(machine, "NumberingProxy", VisitedHostProxy)

@@ -7,7 +7,7 @@ from raftyard.actors.requests import RestartService
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 from raftyard.actors.state.values.task_states import TaskState
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 HEALTHY_DB = {"depends_on": {"db": {"condition": "service_healthy"}}}
 

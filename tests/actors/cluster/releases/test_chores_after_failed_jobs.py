@@ -6,7 +6,7 @@ from released_shop import released_shop
 from raftyard.actors import requests as r
 from raftyard.actors.state.queries.waiting_reasons import explain
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 WEB, JOB = "shop_web", "shop_migrate"
 

@@ -55,6 +55,7 @@ def test_a_site_that_runs_has_not_worked_until_it_listens(shop):
     assert (shop.follow(changed)["state"], outcomes(shop)) == ("succeeded", ["worked"])
 
 
+@pytest.mark.release("long-tests")
 def test_a_site_that_crashes_without_listening_succeeds_at_no_moment(shop):
     shop.engine.ports["shop_web"] = PortCheck(closed=(3000,))
     changed, states, listed = shop.deploy({"web": site(**CRASHES)}), set(), set()

@@ -5,7 +5,7 @@ from released_shop import released_shop
 
 from raftyard.actors.runtimes.interface import EngineRefused
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 SETTINGS = {"volumes": ["/srv/settings:/settings:ro"]}
 

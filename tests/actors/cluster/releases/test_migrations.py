@@ -11,7 +11,7 @@ from released_shop import ReleasedShop, released_shop
 from raftyard.actors.replicas.engine.failed_starts import MAX_FINISH_S
 from raftyard.actors.requests import RemoveService, RemoveStack, RestartService
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.release("long-tests")
 
 CHECK = {"test": "true", "interval": "1s", "retries": 3}
 

@@ -288,6 +288,7 @@ def play_history(seed):
     assert len(files) > 2
 
 
+@pytest.mark.release("long-tests")
 @pytest.mark.parametrize("seed", [*range(4), *MORE_SEEDS])
 def test_after_any_history_the_file_and_the_printed_lines_give_the_same_on_a_fresh_server(seed):
     play_history(seed + int(os.environ.get("RAFTYARD_SEED", "0")))
