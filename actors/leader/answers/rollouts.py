@@ -361,7 +361,7 @@ def _is_judged_as_heir(service: Service) -> bool:
 
 def _list_updates(source: Source) -> Iterator[Release]:
     """List the updates whose answers to clients can be compared with the answers of the version that ran before. The
-    clients are their own, or those of the sites that depend on them."""
+    clients are the service's own, or the visitors of the sites that depend on it."""
     sites: dict[str, dict[str, list[SiteInFront]]] = {}
     for service in source.state.service_table().unsettled():
         update = service.update

@@ -68,7 +68,7 @@ def check_may_start(service: Service) -> None:
 
 
 def list_kept_stops(tables: ClusterTables, specs: Mapping[str, ServiceSpec]) -> tuple[str, ...]:
-    """List those of these services that the user has stopped. A service that a release has stopped starts again."""
+    """Select the services that the user has stopped. A service that a release has stopped starts again."""
     displaced: list[str] = []
     for leaver in tables.services.departing():
         assert leaver.departure is not None

@@ -514,7 +514,7 @@ class PutStack(msgspec.Struct, frozen=True, kw_only=True, array_like=True, tag="
     must_run: tuple[str, ...] = ()
     """The services whose replicas start again if they have exited with code 0."""
     needed_only: tuple[str, ...] = ()
-    """Those of the `inferred_restarts` whose only reason is that others depend on them."""
+    """The services in `inferred_restarts` whose only reason is that others depend on them."""
     keeps_stops: bool = False
     """Whether the services that a user has stopped stay stopped."""
     job_inputs: dict[str, str] = {}
