@@ -34,7 +34,7 @@ class StackDetail(StackSummary):
     rolled_back_in: NotRequired[int]
     """If that release deploys a Git commit that was rolled back: the number of the rollback."""
     uncertain_jobs: NotRequired[list[str]]
-    """After a deployment: the jobs whose mounted files could not be compared with those of their last run."""
+    """After a deployment: the jobs whose mounted files could not be checked for changes since the last run."""
     rollback: NotRequired[StackRollback]
     """After a rollback: what it does."""
     verdict: NotRequired[RolloutView]

@@ -59,7 +59,7 @@ def _list_awaited_jobs(stack: str, specs: Mapping[str, ServiceSpec], choice: Ser
     """List the services that others depend on, and that may run to completion. With the short form of `depends_on`,
     only the server knows whether they do."""
     needed = {name.removeprefix(f"{stack}_") for spec in specs.values() for name in spec.depends_on}
-    needed.update(choice.names)  # Those that wait for it may be left out.
+    needed.update(choice.names)  # The command may leave out a named job's dependents.
     return [name for name, spec in specs.items() if name in needed and _may_complete(spec)]
 
 
