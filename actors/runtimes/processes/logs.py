@@ -94,11 +94,8 @@ class ProcessLog:
     def has_lost_lines(self) -> bool:
         """Check whether its oldest part has been removed."""
         with self._lock:
-            try:
-                self._try_mark()
-                return self._unstored_marks()[0][0] > 0
-            except FileNotFoundError:  # Its replica is being removed.
-                return False
+            self._try_mark()
+            return self._unstored_marks()[0][0] > 0
 
     def _unstored_marks(self) -> list[tuple[int, int]]:
         """Return the marks, plus a mark for the current size if that could not be written to disk."""

@@ -34,7 +34,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Literal
 from urllib.parse import quote
@@ -238,13 +238,18 @@ class ProcessRuntime:
     def _log(self, id: str, replica: _Replica) -> ProcessLog:
         return self._logs.setdefault(id, ProcessLog(self._folder / id, replica.logging))
 
+    @contextmanager
+    def _reading_log(self, id: str) -> Iterator[ProcessLog]:
+        """Provide a replica's log. Raises EngineRefused with `is_gone` if another worker removes it meanwhile."""
+        try:
+            yield self._log(id, self._known(id))
+        except FileNotFoundError:
+            raise EngineRefused(f"replica {id} has no log", is_gone=True) from None
+
     def _end_the_greedy(self, seen: tuple[ObservedReplica, ...]) -> None:
         """Kill replicas that exceed their memory limit, which no engine enforces here."""
-        limited = {
-            replica.id: limit
-            for replica in seen
-            if replica.state == "running" and (limit := self._replicas[replica.id].memory_mib)
-        }
+        running = {replica.id: self._read(replica.id) for replica in seen if replica.state == "running"}
+        limited = {id: replica.memory_mib for id, replica in running.items() if replica and replica.memory_mib}
         if not limited:
             return
         for id, used in self.usage(tuple(limited)).items():
@@ -396,9 +401,9 @@ class ProcessRuntime:
 
     def why_ended(self, id: str) -> str:
         folder = self._folder / id
-        replica = self._known(id)
         _, exit_code = _state(folder)
-        lines = self._log(id, replica).lines(tail=SEARCHED_LINES, has_ended=True)
+        with self._reading_log(id) as log:
+            lines = log.lines(tail=SEARCHED_LINES, has_ended=True)
         return why_ended(exit_code, lines, memory=OutOfMemory() if (folder / "oom").exists() else None)
 
     def resume(self, id: str, wanted: DesiredReplica) -> None:
@@ -482,20 +487,21 @@ class ProcessRuntime:
         return BackgroundCommand(self._words_in(seen, words), launch.env, launch.cwd)
 
     def logs(self, id: str, since_ns: int, tail: int | None) -> tuple[OutputLine, ...]:
-        replica = self._known(id)
         has_ended = _state(self._folder / id)[0] == "ended"
-        return self._log(id, replica).lines(since_ns, tail, has_ended=has_ended)
+        with self._reading_log(id) as log:
+            return log.lines(since_ns, tail, has_ended=has_ended)
 
     def _read_blocks(self, id: str, since_ns: int, tail: int | None) -> Iterator[Block]:
         # If lines are long, the end of the log that `logs` reads has too few of them.
         if tail is not None and len(last := self.logs(id, since_ns, tail)) == tail:
             yield last
         else:
-            log = self._log(id, self._known(id))
-            yield from log.read_blocks(since_ns, has_ended=_state(self._folder / id)[0] == "ended")
+            with self._reading_log(id) as log:
+                yield from log.read_blocks(since_ns, has_ended=_state(self._folder / id)[0] == "ended")
 
     def _find_rotation(self, id: str) -> Rotation | None:
-        return Rotation(is_certain=True) if self._log(id, self._known(id)).has_lost_lines() else None
+        with self._reading_log(id) as log:
+            return Rotation(is_certain=True) if log.has_lost_lines() else None
 
     def keep_output(self, seen: ObservedReplica) -> tuple[OutputLine, ...]:
         return self._output.keep(seen, self.logs(seen.id, 0, LINES + 1), self._readings.engine)
@@ -557,7 +563,8 @@ class ProcessRuntime:
         for seen in self.list_replicas():
             process = _process(self._folder / seen.id)
             user = replica.launch.user if (replica := self._read(seen.id)) else ""
-            found.append(VolumeUser(seen, self._volumes_of(seen.id), process.group if process else 0, user))
+            with suppress(FileNotFoundError):  # A replica that is being removed has ended.
+                found.append(VolumeUser(seen, self._volumes_of(seen.id), process.group if process else 0, user))
         return found
 
     def _volumes_of(self, id: str) -> list[str]:
