@@ -89,7 +89,8 @@ class Parts:
         health = Health(shared, replicas, domains, dns, storage, without_nodes, plain_http=settings.plain_http)
         metrics, removal_checks = Metrics(shared, engines, offer.cluster), RemovalChecks(shared)
         others, reading = OtherClusters(shared, offer.own_ports), StackReading(shared, offer, kept, replicas)
-        releases = ReleaseChecks(shared, offer.cluster, replicas)
+        logs = Logs(shared, engines, offer.cluster)
+        releases = ReleaseChecks(shared, offer.cluster, replicas, logs)
         events, recorder = Events(shared, home, metrics.happened, releases.happened), HistoryRecorder(shared)
         neighbours = Neighbours(shared)
         rollouts, drains = Rollouts(shared, replicas, health, domains, releases), Drains(shared, dns, neighbours)
@@ -99,7 +100,7 @@ class Parts:
         self.nested = None if parent is None else NestedNodes(shared, parent)
         self.all: list[Part] = [
             replicas,
-            Logs(shared, engines, offer.cluster),
+            logs,
             RequestLog(shared, offer.cluster),
             health,
             metrics,

@@ -164,7 +164,8 @@ def judge_dependency(
         return Judgement(is_in_doubt=True)
     # Until a sample counts, the update must not end while requests fail.
     if running_s and counted_s < LATEST_S and not judgement.failure:
-        return Judgement(is_in_doubt=_has_begun_to_fail(sorted(since)))
+        latest = _take_requests(sorted(since), LATEST_S)
+        return Judgement(is_in_doubt=_has_begun_to_fail(latest))
     return judgement
 
 

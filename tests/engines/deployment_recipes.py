@@ -50,7 +50,7 @@ TIME_ZONE = "GMT"
 DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"}}
 """,
     "shop/migrations/__init__.py": "",
-    "nginx.conf": "events {}\nhttp { server { location / { proxy_pass http://web; } } }\n",
+    "nginx.conf": "events {}\nhttp { access_log /dev/stdout; server { location / { proxy_pass http://web; } } }\n",
 }
 
 ALEMBIC = "noted migrate python3 -m alembic upgrade head"
@@ -104,7 +104,7 @@ def tool(command: str, mode: str = "ro", **keys: Any) -> dict[str, Any]:
 
 
 def site(command: str = "serve", **keys: Any) -> dict[str, Any]:
-    return app(command, ports=["127.0.0.1:${WEB_PORT}:80"], **keys)
+    return app(command, ports=["127.0.0.1:${WEB_PORT}:80"]) | keys
 
 
 class Outcome(NamedTuple):

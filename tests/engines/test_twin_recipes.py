@@ -44,6 +44,13 @@ def keeps_serving(runs: str) -> dict[int, Difference]:
     return {3: Difference(Outcome(runs, "2 with t1 t2"), KEEPS_SERVING)}
 
 
+def behind_nginx(port: str | dict[str, object]) -> Recipe:
+    web = app("serve", environment={"BROKEN": "3"}, volumes=[])
+    command = "nginx -c /app/nginx.conf -g 'daemon off;'"
+    front = site(command, image="recipes:1", depends_on=["web"], restart="always", ports=[port])
+    return Recipe({"web": web, "front": front}, {3: Difference(Outcome("", "2 with"), KEEPS_SERVING)})
+
+
 RECIPES = {
     "alembic-job": Recipe({"migrate": app(ALEMBIC), "web": site(**AFTER_MIGRATION)}, keeps_serving("migrate:3")),
     "django-job-and-worker": Recipe(
@@ -92,15 +99,8 @@ RECIPES = {
             4: Difference(Outcome("migrate:4", "4 with t1 t2 t3"), NOT_REPEATED),
         },
     ),
-    "nginx-in-front": Recipe(
-        {
-            "web": app("serve", environment={"BROKEN": "3"}, volumes=[]),
-            "front": site(
-                "nginx -c /app/nginx.conf -g 'daemon off;'", image="recipes:1", depends_on=["web"], restart="always"
-            ),
-        },
-        {3: Difference(Outcome("", "2 with"), KEEPS_SERVING)},
-    ),
+    "nginx-in-front": behind_nginx("127.0.0.1:${WEB_PORT}:80"),
+    "nginx-with-dockers-port": behind_nginx({"target": 80, "published": "${WEB_PORT}", "mode": "host"}),
 }
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ...leader.answers.rollouts import RELEASES, Release
+from ...leader.answers.rollouts import RELEASES, Release, SiteInFront
 from ...messages import NOBODY, PORT_PUBLISHER, AskAnswerCounts, LeaderView
 from ...rollouts.request_failures import (
     LATEST_S,
@@ -22,7 +22,9 @@ from ...state.values.records import StateEvent
 from ...system import Promise
 from ..base.part import Part, PartContext, kept
 from ..base.questions import Answers
+from ..replicas.access_log import AccessLog
 from ..replicas.details import ReplicaDetails
+from ..replicas.logs import Logs
 
 CHECK_S = 0.25
 ANSWER_S = 0.5
@@ -43,9 +45,11 @@ class ReleaseChecks(Part):
     """Compares the responses of the old and the new version of a service. It only runs on the leader's host, and only
     during updates. `cluster` is the name by which the proxies know this cluster."""
 
-    def __init__(self, shared: PartContext, cluster: str, replicas: ReplicaDetails) -> None:
+    def __init__(self, shared: PartContext, cluster: str, replicas: ReplicaDetails, logs: Logs) -> None:
         super().__init__(shared)
         self._cluster, self._replicas = cluster, replicas
+        self._logs = logs
+        self._access_logs: dict[str, AccessLog] = {}
         self._first_seen: dict[tuple[str, int], float] = {}
         """When each update was first seen, by service and template. The start that the log records is too early if the
         cluster was idle."""
@@ -88,6 +92,7 @@ class ReleaseChecks(Part):
     def _ask_proxies(self, releases: list[Release]) -> Promise[None] | None:
         now_s, updates = self._door.context.now(), [(release["service"], release["new"]) for release in releases]
         self._first_seen = {update: self._first_seen.get(update, now_s) for update in updates}
+        self._follow_access_logs([release["site"] for release in releases if "site" in release])
         if not releases:
             return None
         self._may_have_releases = True
@@ -104,6 +109,13 @@ class ReleaseChecks(Part):
         versions = [version for release in releases for version in _name_versions(release)]
         canaries = [release["service"] for release in releases if release.get("awaits_canary")]
         return self._note_listeners(releases).then(lambda _: self.collect_samples(versions, canaries)).then(compare)
+
+    def _follow_access_logs(self, sites: list[SiteInFront]) -> None:
+        """Read on in the logs of the sites whose visitors no proxy sees, and forget all other logs."""
+        unseen = {site["name"]: site for site in sites if site["has_docker_port"]}
+        self._access_logs = {name: self._access_logs.get(name) or AccessLog(self._logs, name) for name in unseen}
+        for name, log in self._access_logs.items():
+            log.read_on(self._door.context.wall_ns(), has_new_version=unseen[name]["running_s"] > 0)
 
     def _note_listeners(self, releases: list[Release]) -> Promise[None]:
         """Ask the engines whether the new versions behind sites listen. Without a health check, nothing else shows that
@@ -122,6 +134,9 @@ class ReleaseChecks(Part):
 
     def _judge(self, release: Release, samples: Samples) -> Judgement:
         new, old = [samples.of_version[version] for version in _name_versions(release)]
+        log = self._access_logs.get(release["site"]["name"]) if "site" in release else None
+        if log is not None and (logged := log.list_samples(self._door.context.wall_ns())):
+            new = old = logged  # They include the requests that came through a domain.
         new = [sample for sample in new if sample.age_s < release["age_s"]]
         if "site" not in release:
             return judge_release(new, old)

@@ -49,6 +49,7 @@ class SiteInFront(TypedDict):
     """As proxies know it."""
     running_s: float
     """For how long all replicas of its dependencies have been new and running. 0 while some are being replaced."""
+    has_docker_port: bool
 
 
 class Release(TypedDict):
@@ -400,7 +401,12 @@ def _map_sites_in_front(source: Source, stack: str) -> dict[str, list[SiteInFron
             continue  # It belongs to the previous release, and may have lost what it needs.
         replaced = [needed for needed in list_with_dependencies(table, site) if _is_being_replaced(needed)]
         running_s = min([_measure_running_s(source, needed) for needed in replaced], default=0.0)
-        in_front = SiteInFront(name=site.name, version=(site.data_number, site.template), running_s=running_s)
+        in_front = SiteInFront(
+            name=site.name,
+            version=(site.data_number, site.template),
+            running_s=running_s,
+            has_docker_port=any(port.mode == "host" for port in site.spec.ports),
+        )
         for needed in replaced:
             sites.setdefault(needed.name, []).append(in_front)
     return sites

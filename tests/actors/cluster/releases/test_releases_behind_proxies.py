@@ -6,7 +6,9 @@ import pytest
 from released_shop import released_shop
 
 from raftyard.actors.requests import DescribeReleases
+from raftyard.actors.rollouts.access_logs import count_requests
 from raftyard.actors.rollouts.request_failures import Sample, judge_dependency
+from raftyard.actors.runtimes.interface import OutputLine
 
 WORKED = [Sample(age_s, good=10) for age_s in range(200, 205)]
 
@@ -17,6 +19,7 @@ WORKED = [Sample(age_s, good=10) for age_s in range(200, 205)]
         pytest.param("XXXXXXXX", 6, 6, "fails", id="broken"),
         pytest.param("XXXXXXXX", 0, 0, "", id="being replaced"),
         pytest.param("XXXXXXXX", 1, 1, "doubt", id="just ready"),
+        pytest.param("......XX", 1, 1, "doubt", id="replaced quickly"),
         pytest.param("XXXXX...", 4, 4, "", id="errors of the replacement"),
         pytest.param("XXXXXXXX", 60, None, "doubt", id="still starting"),
         pytest.param("XXXXXXXX", 60, 1, "doubt", id="has just begun to listen"),
@@ -39,12 +42,12 @@ def test_the_outage_of_an_earlier_release_excuses_nothing():
     assert not judge_dependency(since, outage, running_s=6, ready_s=6).failure
 
 
-def release_api(shop, release, *, breaks_site, depends_on=("api",), ratio=0):
+def release_api(shop, release, *, breaks_site, depends_on=("api",), ratio=0, **web_keys):
     """Deploy the unchanged site `web` with a new `api`, and return the verdict."""
     api = {"image": f"shop:{release}", "healthcheck": {"test": "true", "interval": "500ms"}}
     api["deploy"] = {"update_config": {"monitor": "2s", "max_failure_ratio": ratio}}
     flaw = shop.flaws.get(1, "")
-    web = shop.services(1)["web"] | {"depends_on": [*depends_on]}
+    web = shop.services(1)["web"] | {"depends_on": [*depends_on]} | web_keys
     shop.flaws[1] = "errors" if breaks_site else flaw
     return shop.follow(shop.deploy({"api": api, "web": web}))
 
@@ -76,3 +79,42 @@ def test_it_is_not_blamed_without_reason(shop, was_broken, keys):
     shop.flaws[1] = "errors" if was_broken else ""
     shop.wait(10)
     assert release_api(shop, 2, breaks_site=True, **keys)["state"] == "succeeded"
+
+
+def logged(status, request="GET /cart HTTP/1.1", agent="curl/8"):
+    return f'172.18.0.1 - - [03/Jan/2027:10:00:00 +0000] "{request}" {status} 5 "-" "{agent}"'
+
+
+@pytest.mark.parametrize(
+    ("line", "good", "errors"),
+    [
+        (logged(200), 1, 0),
+        (logged(404), 1, 0),
+        (logged(502, "POST /pay?id=1 HTTP/2.0"), 0, 1),
+        (logged(499), 0, 0),
+        (logged(200, agent='GET / HTTP/1.1" 500 '), 1, 0),
+        (logged(400, r"\x16\x03\x01"), 0, 0),
+        ('[error] 7#7: connect() failed, request: "GET / HTTP/1.1", referrer: "GET / HTTP/1.1" 500 "', 0, 0),
+    ],
+)
+def test_an_access_log_says_what_visitors_got(line, good, errors):
+    sample = count_requests([line])
+    assert (sample.good, sample.errors) == (good, errors)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("before", "after", "state"), [(200, 500, "failed"), (200, 200, "succeeded"), (500, 500, "succeeded")]
+)
+def test_a_site_with_a_port_of_dockers_is_judged_by_its_access_log(shop, before, after, state):
+    def visit():
+        status = {1: before, 2: after, None: 502}[max(shop.running("api"), default=None)]
+        for replica in shop.hosts[0].engine._replicas.values():
+            if replica.wanted.service == "shop_web":
+                replica.output += (OutputLine(time_ns=shop.sim.system.wall_ns, text=logged(status)),)
+
+    shop.visit = visit
+    ports = [{"target": 80, "published": 80, "mode": "host"}]
+    release_api(shop, 1, breaks_site=False, ports=ports)
+    shop.wait(5)
+    assert release_api(shop, 2, breaks_site=False, ports=ports)["state"] == state
