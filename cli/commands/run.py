@@ -90,6 +90,8 @@ def run(
     options["env"] = (*_read_variables(env_files), *options["env"])
     if not no_deps:
         _warn_of_stopped_dependencies(client, spec)
+    if not is_from_file:
+        _warn_of_waiting_version(deployed)
     changes = _consult_file(client, deployed, is_from_file=is_from_file)
     try:
         with signals_raise():
@@ -182,6 +184,14 @@ def _warn_of_stopped_dependencies(client: Client, spec: Answer) -> None:
     for name in spec.get("depends_on", ()):
         if (service := find_service(client, name)) and service.get("is_stopped"):
             echo_wrapped(f"raftyard: {name} is stopped; if the command needs it, run: raftyard start {name}", err=True)
+
+
+def _warn_of_waiting_version(service: Answer) -> None:
+    """Warn if the command gets a version that no replica runs yet, for example because its migration has failed."""
+    update = service.get("update") or {}
+    if service["running"] and update.get("state") in ("updating", "paused") and update.get("replaced") == 0:
+        what = f"this runs the new version of {service['name']}, but its replicas still run the previous one"
+        echo_wrapped(f"warning: {what}; to use that, write `exec` instead of `run`", err=True)
 
 
 def _remove(client: Client, service: str) -> None:

@@ -63,6 +63,16 @@ def test_another_image_in_the_file_is_only_used_on_request(served):
     assert served.client.service("shop_web")["spec"]["image"] == "shop:1"
 
 
+def test_a_version_that_waits_for_a_failed_job_gets_a_warning(served):
+    waits = "    depends_on: {job: {condition: service_completed_successfully}}\n"
+    job = "  job: {image: 'shop:2', x-raftyard: {simulate: {run_s: 1, exit_code: 1}}}\n"
+    Path("compose.yaml").write_text(FILE + waits + job)
+    Path(".env").write_text("TAG=2\nCOLOR=blue\n")
+    assert served.run("up").exit_code == 1
+    result, used = run(served)
+    assert "this runs the new version of shop_web" in result.stderr and used == ["shop:2 blue"]
+
+
 def test_a_broken_file_only_stops_a_command_that_needs_it(served):
     Path("compose.yaml").write_text("name: shop\nservices: {web: {image: 'shop:2', ports: [nonsense]}}")
     assert run(served)[0].exit_code == 0
