@@ -19,10 +19,11 @@ def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
         if verdict["state"] == "succeeded" or not facts.get("is_held"):
             return f"runs {current} on schedule"
         return f"keeps its schedule, but {current} waits for another service"
-    if service["mode"] in JOBS:
+    has_completed = 0 < service["replicas"] <= service["completed"]
+    if service["mode"] in JOBS or (has_completed and verdict["state"] == "succeeded"):
         if not service["replicas"]:
             return f"has no replicas, so it has not run with {current}"
-        if service["completed"] >= service["replicas"]:
+        if has_completed:
             return f"ran with {current}" + (", and is not undone" if is_new else "")
         has_failed |= facts.get("has_failed_in_rollback", False)
         return f"has {'failed' if has_failed else 'not completed'} with {current}"

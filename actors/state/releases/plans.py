@@ -325,9 +325,8 @@ def _keep_present_settings(timeline: Timeline, versions: Versions) -> dict[str, 
         if name in running and spec.backups:
             spec = replace(spec, backups=keep_backup_additions(spec.backups, running[name].spec.backups))
         if name in running:
-            spec = replace(
-                spec, reruns=count_lasting_reruns(timeline.services[name])
-            )  # Mounted files are not rolled back.
+            # Mounted files are not rolled back.
+            spec = replace(spec, reruns=count_lasting_reruns(timeline.services[name]))
         if name in running and _has_current_build(timeline, name, version):
             spec = replace(spec, force_update=running[name].spec.force_update)
         kept[name] = replace(version, spec=spec)

@@ -22,6 +22,7 @@ from ..values.removals import KEPT_DAYS, Definition, RemovedService
 from . import served
 from .like_compose import tell_hosts
 from .outcomes import record_outcome
+from .starts.one_offs import looks_like_one_off
 from .stopping import stop_replicas
 from .volume_sharing import declare_volumes, volumes_from_before_checks, withdrawn_volumes
 
@@ -47,6 +48,7 @@ def keep_service(tables: ClusterTables, change: Change, service: Service) -> Non
         stack=service.stack,
         data_number=service.data_number if keeps_data else None,
         shared_volumes=volumes_from_before_checks(service),
+        is_one_off=tables.rules >= Rules.DEPLOYMENTS_CHOOSE_WHAT_RUNS and looks_like_one_off(tables, service.name),
     )
     if keeps_data and service.spec.is_global and has_anonymous_volumes(service.spec, service.owner):
         for task in tables.replicas_of(service):

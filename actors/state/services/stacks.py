@@ -39,7 +39,7 @@ def put_stack(
     command = replace(command, keeps=command.keeps + list_kept_steps(before, command.keeps))
     _check(tables, before, command)
     templates = {service.name: service.template for service in before}
-    one_offs = [old.name for old in before if old.name in command.needed_only and looks_like_one_off(tables, old)]
+    one_offs = [name for name in command.needed_only if looks_like_one_off(tables, name)]
     if command.keeps_stops:
         stays_stopped = list_kept_stops(tables, dict(command.services))
     store_networking(tables, requested)

@@ -45,6 +45,8 @@ class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True)
     brought_images: tuple[tuple[str, str], ...] = ()
     """The images that were brought for the service, if the definition has the image that it ran last
     (`services/kept_images.py`)."""
+    is_one_off: bool = False
+    """Whether it had turned out to be a task (`services/starts/one_offs.py`)."""
 
 
 class PreviousDeployment(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

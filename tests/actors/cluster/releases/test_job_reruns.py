@@ -153,6 +153,24 @@ def test_a_migration_in_the_short_form_fails_once_in_each_release(shop):
     assert problem["kind"] == "exited" and "condition: service_completed_successfully" in problem["reason"]
 
 
+def test_it_also_fails_once_after_its_stack_was_removed(shop):
+    shop.deploy(with_short_form(shop, 1, 0, run_s=1))
+    shop.wait(3)
+    shop.sim.ask(r.RemoveStack(stack="shop"), "down")
+    shop.wait(2)
+    shop.deploy(with_short_form(shop, 2, 1, run_s=1))
+    shop.wait(15)
+    assert shop.migrations == [1, 2]
+
+
+def test_the_summary_of_a_failed_release_says_that_it_has_run(shop):
+    shop.follow(shop.deploy(with_short_form(shop, 1, 0, run_s=0.5)))
+    services = with_short_form(shop, 2, 0, run_s=0.5)
+    services["web"]["x-raftyard"] = {"simulate": {"run_s": 1.5, "exit_code": 1}}
+    outcomes = {service["name"]: service["outcome"] for service in shop.follow(shop.deploy(services))["services"]}
+    assert outcomes["shop_migrate"] == "ran with release 2, and is not undone"
+
+
 @pytest.mark.parametrize("keys", [{}, {"restart": "no"}], ids=str)
 def test_its_previous_version_does_not_run_again_while_the_new_one_waits(shop, keys):
     for release, exit_code in ((1, 0), (2, 1), (3, 0)):
