@@ -101,7 +101,7 @@ def spec_beside(name: str, spec: ServiceSpec) -> ServiceSpec:
         **{field: getattr(spec, field) for field in _SAME},
         mode="replicated-job",
         replicas=1,
-        time_limit_s=LONGEST_S,
+        time_limit_s=float(LONGEST_S),  # As in a restored snapshot.
         restart=RestartPolicy(delay_s=0.0, max_attempts=1),
         entrypoint=(),
         command=("sleep", str(2 * LONGEST_S)),
