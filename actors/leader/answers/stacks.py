@@ -16,7 +16,7 @@ from ...state.machine import ClusterState
 from ...state.specs.databases.files import is_database_server
 from ...state.specs.networking import KnownJob
 from ...state.specs.redaction import spec_view
-from ...state.specs.service import is_temporary
+from ...state.specs.service import ServiceSpec, is_temporary
 from ...state.tables.services import Service, is_completed
 from ...state.values.records import StackRecord
 from .kinds import QuestionKind, Source, Value, select_page
@@ -60,11 +60,16 @@ def _recall_stack(source: Source, question: Question) -> Value:
     known = state.recall_stack(question.name or "")
     services = state.service_table().of_stack(question.name or "")
     jobs = {service.name: _describe_job(source, service) for service in services if _runs_to_completion(service)}
+
+    def show_spec(spec: ServiceSpec) -> Value:
+        view = spec_view(spec, rules=state.rules)
+        return view | {"reruns": spec.reruns} if spec.reruns else view
+
     return {
         "jobs": msgspec.to_builtins(jobs),
         "networking": msgspec.to_builtins(known.networking),
-        "services": {name: spec_view(spec, rules=state.rules) for name, spec in known.services.items()},
-        "removed": {name: spec_view(spec, rules=state.rules) for name, spec in known.removed.items()},
+        "services": {name: show_spec(spec) for name, spec in known.services.items()},
+        "removed": {name: show_spec(spec) for name, spec in known.removed.items()},
     }
 
 

@@ -52,8 +52,8 @@ def _describes(read: StackSpec, specs: Mapping[str, ServiceSpec]) -> bool:
 
 
 def _without_additions(spec: ServiceSpec) -> ServiceSpec:
-    """Remove what Raftyard has added to a spec: the mark of a build, the count of reruns, the tie to a host, and the
-    settings that a takeover has left to Docker."""
+    """Remove what Raftyard has added to a spec: the mark of a build, the tie to a host, and the settings that a
+    takeover has left to Docker."""
     if has_docker_ports(spec):
         spec = replace(spec, ports=tuple([replace(port, mode="ingress") for port in spec.ports]))
-    return tidied(replace(with_tie(with_taken_over(spec, None), (), as_label=False), force_update=0, reruns=0))
+    return tidied(replace(with_tie(with_taken_over(spec, None), (), as_label=False), force_update=0))

@@ -111,7 +111,8 @@ def _bring_back(tables: ClusterTables, change: Change, command: c.RestoreRelease
     if command.stack:
         _deploy_definitions(tables, change, command)
     else:
-        service_commands.put_service(tables, change, c.PutService(name=definition.name, spec=definition.spec))
+        put = c.PutService(name=definition.name, spec=definition.spec)
+        service_commands.put_service(tables, change, put, is_rollback=True)
         _restore_details(tables, change, tables.services.known(definition.name), definition)
 
 

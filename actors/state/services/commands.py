@@ -62,9 +62,11 @@ TEMPLATES_UNUSED = 10
 update always does this."""
 
 
-def put_service(tables: ClusterTables, change: Change, command: c.PutService) -> Outcome:
+def put_service(tables: ClusterTables, change: Change, command: c.PutService, *, is_rollback: bool = False) -> Outcome:
     """Create a service, or replace its spec."""
     spec = complete_spec(tables, command.name, command.spec, keeps_replicas=command.keeps_replicas)
+    if is_rollback:
+        spec = msgspec.structs.replace(spec, reruns=command.spec.reruns)  # It may take back a rerun that has failed.
     command, named = msgspec.structs.replace(command, spec=spec), {command.name: spec}
     check_spec(tables, command)
     check_circles(tables, named)

@@ -19,6 +19,8 @@ def spec_view(spec: ServiceSpec, *, rules: int = NEWEST_RULES) -> dict[str, Any]
     those in effect."""
     shown = redacted(spec, rules) if rules >= Rules.CREDENTIALS_ARE_HIDDEN else _without_secrets(spec)
     view: dict[str, Any] = msgspec.to_builtins(shown)
+    if spec.reruns:
+        del view["reruns"]  # No user has set it, and older command lines refuse a spec with an unknown field.
     if spec.ports:
         view["ports"] = [shown | {"mode": port.mode} for port, shown in zip(spec.ports, view["ports"], strict=True)]
     return view

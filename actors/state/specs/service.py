@@ -418,7 +418,7 @@ class ServiceSpec(_Spec, frozen=True, kw_only=True):
     """The service that depends on this job as one of its `pre_start` steps (`state/services/pre_start.py`)."""
     reruns: Annotated[int, between(0, 2**53)] = 0
     """How often a deployment has repeated this job although its spec was the same (`frontdoor/services/job_reruns.py`).
-    Deployments and rollbacks keep the number."""
+    Other changes keep the number, and answers omit it."""
 
     @property
     def is_cron(self) -> bool:

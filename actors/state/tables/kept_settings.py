@@ -22,6 +22,8 @@ def complete_spec(tables: ClusterTables, name: str, spec: ServiceSpec, *, keeps_
     service = tables.services.find(name)
     if service is None:
         return keep_settings(spec, None)
+    if service.spec.reruns:
+        spec = replace(spec, reruns=service.spec.reruns)
     networking = tables.networking.get(service.stack)
     stack = StackDefaults(port_nodes=networking.nodes if networking else ())
     return keep_settings(spec, service.spec, keeps_replicas=keeps_replicas, stack=stack)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 from released_shop import released_shop
 
@@ -58,6 +60,19 @@ def test_a_new_file_runs_the_job_before_the_new_code(shop):
 
     deploy(shop, 3)  # As from the dashboard, which sees no files.
     deploy(shop, 3, {SECOND: None})
+    assert shop.migrations == [1, 1]
+
+
+def test_clients_neither_see_nor_reset_the_count_of_reruns(shop):
+    """The command line of 0.7.0 crashes on a field that it does not know."""
+    deploy(shop, 1, {FIRST: None})
+    [job] = [service for service in deploy(shop, 1, {SECOND: None})["services"] if service["name"] == "shop_migrate"]
+    assert "reruns" not in job["spec"]
+
+    spec = json.loads(json.dumps(job["spec"]))
+    for body, is_patch in ((spec, False), ({"labels": {"team": "a"}}, True)):
+        shop.sim.ask(r.ChangeService(service="shop_migrate", body=body, is_patch=is_patch), "change")
+        shop.wait(2)
     assert shop.migrations == [1, 1]
 
 
