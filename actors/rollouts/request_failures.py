@@ -28,6 +28,8 @@ LATEST_S = 1.5
 """Samples younger than this count as current."""
 MAX_START_S = 120.0
 """How long a dependency may take to listen before the errors of the site in front of it count anyway."""
+AVOIDED_S = 10.0
+"""How long nginx avoids one of several servers after it has refused a connection: the default of `fail_timeout`."""
 
 
 class PathCounts(NamedTuple):
@@ -159,11 +161,16 @@ def judge_dependency(
     before. The new version has been running for `running_s`, and ready for `ready_s`, if it is known to be ready."""
     # A sample reaches back, and may have the errors of the replacement.
     counted_s = (running_s if ready_s is None else ready_s) - LATEST_S
-    judgement = judge_release([sample for sample in since if sample.age_s < counted_s], _since_recovery(before))
-    if judgement.failure and ready_s is None and running_s < MAX_START_S:
-        return Judgement(is_in_doubt=True)
+    counted = sorted([sample for sample in since if sample.age_s < counted_s])
+    judgement = judge_release(counted, _since_recovery(before))
+    if judgement.failure:
+        may_be_starting = ready_s is None and running_s < MAX_START_S
+        has_recovered = counted[0].good and not counted[0].failed
+        if may_be_starting or has_recovered or counted_s < AVOIDED_S + LATEST_S:
+            return Judgement(is_in_doubt=True)
+        return judgement
     # Until a sample counts, the update must not end while requests fail.
-    if running_s and counted_s < LATEST_S and not judgement.failure:
+    if running_s and counted_s < LATEST_S:
         latest = _take_requests(sorted(since), LATEST_S)
         return Judgement(is_in_doubt=_has_begun_to_fail(latest))
     return judgement

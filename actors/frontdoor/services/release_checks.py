@@ -9,6 +9,7 @@ from ...leader.answers.rollouts import RELEASES, Release, SiteInFront
 from ...messages import NOBODY, PORT_PUBLISHER, AskAnswerCounts, LeaderView
 from ...rollouts.request_failures import (
     LATEST_S,
+    MAX_START_S,
     Judgement,
     Sample,
     advise_on_failures,
@@ -55,6 +56,8 @@ class ReleaseChecks(Part):
         cluster was idle."""
         self._listening_since: dict[tuple[str, int], float] = {}
         """When the new versions behind sites were first seen to listen, by service and template."""
+        self._broken_at: dict[str, float] = {}
+        """When an update last failed because it broke a site, by the name of that site."""
         self._is_checking = False
         self._may_have_releases = False
         self._term = 0
@@ -134,19 +137,28 @@ class ReleaseChecks(Part):
 
     def _judge(self, release: Release, samples: Samples) -> Judgement:
         new, old = [samples.of_version[version] for version in _name_versions(release)]
-        log = self._access_logs.get(release["site"]["name"]) if "site" in release else None
-        if log is not None and (logged := log.list_samples(self._door.context.wall_ns())):
-            new = old = logged  # They include the requests that came through a domain.
-        new = [sample for sample in new if sample.age_s < release["age_s"]]
-        if "site" not in release:
-            return judge_release(new, old)
+        if "site" in release:
+            return self._judge_behind_site(release, new)
+        return judge_release([sample for sample in new if sample.age_s < release["age_s"]], old)
+
+    def _judge_behind_site(self, release: Release, samples: list[Sample]) -> Judgement:
         site, update, now_s = release["site"], (release["service"], release["new"]), self._door.context.now()
+        name, began_s = site["name"], self._first_seen[update]
+        if log := self._access_logs.get(name):
+            samples = log.list_samples(self._door.context.wall_ns()) or samples  # It also has the domains' requests.
         ready_s: float | None = site["running_s"]
         if not release.get("has_check"):
             ready_s = now_s - self._listening_since[update] if update in self._listening_since else None
-        before = [sample for sample in old if sample.age_s >= now_s - self._first_seen[update] + LATEST_S]
-        judgement = judge_dependency(new, before, running_s=site["running_s"], ready_s=ready_s)
-        return judgement._replace(failure=judgement.failure and f"behind {site['name']}, {judgement.failure}")
+        since = [sample for sample in samples if sample.age_s < release["age_s"]]
+        before = [sample for sample in samples if sample.age_s >= now_s - began_s + LATEST_S]
+        if name in self._broken_at and began_s - self._broken_at[name] < MAX_START_S:
+            # The version that was restored may not have started yet. That outage excuses nothing.
+            before = [sample for sample in before if sample.good > sample.failed]
+        judgement = judge_dependency(since, before, running_s=site["running_s"], ready_s=ready_s)
+        if not judgement.failure:
+            return judgement
+        self._broken_at[name] = now_s
+        return _explain_failure_behind(site, judgement, is_ready=ready_s is not None)
 
     def collect_samples(self, versions: Sequence[tuple[int, int]], canaries: Sequence[str] = ()) -> Promise[Samples]:
         """Ask the proxies of all hosts which responses these versions gave to visitors. `canaries` are the services
@@ -185,6 +197,18 @@ class ReleaseChecks(Part):
                 self._sender.change(_make_hold(release, release["now_ms"] + HOLD_MS), NOBODY)
         elif held_ms > 0 and is_complete:
             self._sender.change(_make_hold(release, 0), NOBODY)
+
+
+def _explain_failure_behind(site: SiteInFront, judgement: Judgement, *, is_ready: bool) -> Judgement:
+    """Name the site in a failure, and why its requests may not have reached the new version."""
+    name = site["name"]
+    failure = f"behind {name}, {judgement.failure}"
+    if not is_ready:
+        return Judgement(f"{failure}. It was not seen to listen, or only on 127.0.0.1")
+    if site["has_docker_networks"]:
+        advice = "restart it, and add `restart: true` to its depends_on"
+        failure += f". If {name} still uses the old container's address, {advice}"
+    return judgement._replace(failure=failure)
 
 
 def _name_versions(release: Release) -> tuple[tuple[int, int], tuple[int, int]]:

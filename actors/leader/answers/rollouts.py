@@ -22,7 +22,7 @@ from ...state.services.running_jobs import runs_once
 from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
 from ...state.specs.domains import sites_of
-from ...state.specs.service import ServiceSpec, is_same_template, is_temporary
+from ...state.specs.service import ServiceSpec, has_docker_networks, is_same_template, is_temporary
 from ...state.tables.pre_start import steps_of
 from ...state.tables.services import Service, list_with_dependencies
 from ...state.tables.versions import earlier_specs, previous_template
@@ -50,6 +50,7 @@ class SiteInFront(TypedDict):
     running_s: float
     """For how long all replicas of its dependencies have been new and running. 0 while some are being replaced."""
     has_docker_port: bool
+    has_docker_networks: bool
 
 
 class Release(TypedDict):
@@ -406,6 +407,7 @@ def _map_sites_in_front(source: Source, stack: str) -> dict[str, list[SiteInFron
             version=(site.data_number, site.template),
             running_s=running_s,
             has_docker_port=any(port.mode == "host" for port in site.spec.ports),
+            has_docker_networks=has_docker_networks(site.spec),
         )
         for needed in replaced:
             sites.setdefault(needed.name, []).append(in_front)

@@ -16,7 +16,8 @@ WORKED = [Sample(age_s, good=10) for age_s in range(200, 205)]
 @pytest.mark.parametrize(
     ("seconds", "running_s", "ready_s", "expected"),
     [
-        pytest.param("XXXXXXXX", 6, 6, "fails", id="broken"),
+        pytest.param("XXXXXXXX", 14, 14, "fails", id="broken"),
+        pytest.param("XXXXXXXX", 9, 9, "doubt", id="nginx may still avoid it"),
         pytest.param("XXXXXXXX", 0, 0, "", id="being replaced"),
         pytest.param("XXXXXXXX", 1, 1, "doubt", id="just ready"),
         pytest.param("......XX", 1, 1, "doubt", id="replaced quickly"),
@@ -34,12 +35,17 @@ def test_only_errors_after_the_dependency_is_ready_count(seconds, running_s, rea
     assert ("fails" if judgement.failure else "doubt" if judgement.is_in_doubt else "") == expected
 
 
+def test_a_quiet_site_that_has_just_recovered_fails_no_release():
+    since = [Sample(0, good=1), *[Sample(age_s, errors=1) for age_s in (3, 6, 9, 12)]]
+    assert not judge_dependency(since, WORKED, running_s=14, ready_s=14).failure
+
+
 def test_the_outage_of_an_earlier_release_excuses_nothing():
     outage = [Sample(age_s, errors=10) for age_s in range(13, 20)]
     before = [Sample(11, good=2), Sample(12, good=1, errors=9), *outage, *WORKED]
     since = [Sample(age_s, errors=10) for age_s in range(8)]
-    assert judge_dependency(since, before, running_s=6, ready_s=6).failure
-    assert not judge_dependency(since, outage, running_s=6, ready_s=6).failure
+    assert judge_dependency(since, before, running_s=14, ready_s=14).failure
+    assert not judge_dependency(since, outage, running_s=14, ready_s=14).failure
 
 
 def release_api(shop, release, *, breaks_site, depends_on=("api",), ratio=0, **web_keys):
@@ -68,6 +74,9 @@ def test_a_dependency_that_breaks_the_site_fails_its_release_and_is_rolled_back(
     assert verdict["state"] == "failed" and "Behind shop_web, the new version answered" in verdict["message"]
     assert shop.running("api") == {2}
     assert shop.sim.ask(DescribeReleases(stack="shop"), "releases")["results"][0]["outcome"] == "failed"
+
+    # The site has not recovered yet.
+    assert release_api(shop, 4, breaks_site=True)["state"] == "failed"
 
 
 @pytest.mark.slow
