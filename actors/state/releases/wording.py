@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from ..tables.releases import ReleaseHistory
 from ..values.releases import RESCALED, Release, Version
@@ -50,17 +50,21 @@ def describe_release(history: ReleaseHistory, release: Release) -> dict[str, str
     """Describe the changes of a release, by service."""
     versions = history.versions_in(release)
     counts = {name: after for name, (_, after) in release.rescaled.items()}
-    return {
-        name: describe_fields(fields, versions.get(name), counts.get(name)) for name, fields in release.changes.items()
-    }
+    changes = release.changes if release.restores is None else _name_withdrawn_runs(release.changes)
+    return {name: describe_fields(fields, versions.get(name), counts.get(name)) for name, fields in changes.items()}
 
 
 def describe_rollback(rollback: Rollback) -> dict[str, str]:
     """Describe the changes of a rollback, by service."""
     definitions = {definition.name: definition for definition in rollback.command.services}
     counts = {name: definition.spec.replicas for name, definition in definitions.items()}
-    changes = rollback.changes
+    changes = _name_withdrawn_runs(rollback.changes)
     return {name: describe_fields(fields, definitions.get(name), counts.get(name)) for name, fields in changes.items()}
+
+
+def _name_withdrawn_runs(changes: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
+    """Reword the changes of a rollback, which never starts a rerun, but can take one back."""
+    return {name: ("new run withdrawn",) if fields == ("reruns",) else fields for name, fields in changes.items()}
 
 
 def list_remarks(rollback: Rollback) -> Iterator[str]:

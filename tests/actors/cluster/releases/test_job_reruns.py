@@ -117,6 +117,7 @@ def test_files_alone_never_repeat_a_job_in_a_rollback(shop, release, fails, undo
     assert (shop.migrations, shop.running("web"), shop.problems()) == ([1, 1], {1}, [])
     releases = shop.sim.ask(r.DescribeReleases(stack="shop"), "releases")["results"]
     assert [release["outcome"] for release in releases] == ["worked", "failed" if fails else "worked", "worked"]
+    assert releases[0]["changes"].get("shop_migrate") == ("new run withdrawn" if fails else None)
 
     deploy(shop, release, {SECOND: None})
     assert len(shop.migrations) == 2 + fails
