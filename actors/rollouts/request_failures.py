@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from itertools import takewhile
+from itertools import dropwhile, takewhile
 from typing import Any, NamedTuple
 
 from ..programs.proxy.agreed import OVERDUE_S, SLOW_S
@@ -174,6 +174,12 @@ def judge_dependency(
         latest = _take_requests(sorted(since), LATEST_S)
         return Judgement(is_in_doubt=_has_begun_to_fail(latest))
     return judgement
+
+
+def drop_present_outage(samples: Sequence[Sample]) -> list[Sample]:
+    """Drop the latest samples as far as they have no good answer, and the one in which that outage began."""
+    earlier = [*dropwhile(lambda sample: not sample.good, sorted(samples))]
+    return earlier if len(earlier) == len(samples) else earlier[1:]
 
 
 def _since_recovery(samples: Iterable[Sample]) -> list[Sample]:

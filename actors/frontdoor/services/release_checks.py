@@ -13,6 +13,7 @@ from ...rollouts.request_failures import (
     Judgement,
     Sample,
     advise_on_failures,
+    drop_present_outage,
     judge_dependency,
     judge_release,
     read_sample,
@@ -153,7 +154,7 @@ class ReleaseChecks(Part):
         before = [sample for sample in samples if sample.age_s >= now_s - began_s + LATEST_S]
         if name in self._broken_at and began_s - self._broken_at[name] < MAX_START_S:
             # The version that was restored may not have started yet. That outage excuses nothing.
-            before = [sample for sample in before if sample.good > sample.failed]
+            before = drop_present_outage(before)
         judgement = judge_dependency(since, before, running_s=site["running_s"], ready_s=ready_s)
         if not judgement.failure:
             return judgement

@@ -7,7 +7,7 @@ from released_shop import released_shop
 
 from raftyard.actors.requests import DescribeReleases
 from raftyard.actors.rollouts.access_logs import count_requests
-from raftyard.actors.rollouts.request_failures import Sample, judge_dependency
+from raftyard.actors.rollouts.request_failures import Sample, drop_present_outage, judge_dependency
 from raftyard.actors.runtimes.interface import OutputLine
 
 WORKED = [Sample(age_s, good=10) for age_s in range(200, 205)]
@@ -46,6 +46,12 @@ def test_the_outage_of_an_earlier_release_excuses_nothing():
     since = [Sample(age_s, errors=10) for age_s in range(8)]
     assert judge_dependency(since, before, running_s=14, ready_s=14).failure
     assert not judge_dependency(since, outage, running_s=14, ready_s=14).failure
+
+
+def test_the_usual_errors_of_a_site_are_not_part_of_its_outage():
+    usual = [Sample(age_s, good=1, errors=2) for age_s in (3, 4)]
+    assert drop_present_outage([Sample(1, errors=9), Sample(2, good=1, errors=8), *usual]) == usual
+    assert drop_present_outage(usual) == usual
 
 
 def release_api(shop, release, *, breaks_site, depends_on=("api",), ratio=0, **web_keys):
