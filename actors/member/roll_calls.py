@@ -1,7 +1,8 @@
 """Finds out which voters run, before one of them leaves (raft/roll.py).
 
 The leader starts a round of heartbeats, and counts only the answers to that round or a later one. Earlier answers prove
-nothing, because a voter may have failed a moment ago.
+nothing, because a voter may have failed a moment ago. A voter also has to store what has been committed so far: one
+with a full disk answers heartbeats, but cannot help to commit anything.
 """
 
 from __future__ import annotations
@@ -35,6 +36,8 @@ class _Call(NamedTuple):
     term: int
     last_round: int
     """The last round of heartbeats before the call."""
+    commit_index: int
+    """The last entry that was committed before the call."""
     ends_ns: int
     is_enough: Callable[[Roll], bool]
     done: Callable[[Roll | None], None]
@@ -52,7 +55,7 @@ class RollCalls:
         """See Member.call_roll."""
         raft = self._member.raft
         ends_ns = self._member.context.now_ns() + raft.config.election_max_ms * NS_PER_MS
-        self._calls.append(_Call(raft.term, raft.round, ends_ns, is_enough, done))
+        self._calls.append(_Call(raft.term, raft.round, raft.commit_index, ends_ns, is_enough, done))
         self._member.read(lambda _: self._finish_calls())  # A read starts a new round.
         self._set_timer()
 
@@ -80,6 +83,10 @@ class RollCalls:
         raft = self._member.raft
         if not raft.is_leader or raft.term != call.term:
             return None
-        answered = [peer for peer, progress in raft.peers.items() if progress.round > call.last_round]
+        answered = [
+            peer
+            for peer, progress in raft.peers.items()
+            if progress.round > call.last_round and progress.match >= call.commit_index
+        ]
         present = [member for member in (raft.member, *answered) if raft.membership.is_voter(member)]
         return Roll(raft.membership, tuple(present))

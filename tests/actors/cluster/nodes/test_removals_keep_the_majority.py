@@ -8,6 +8,7 @@ import pytest
 from checked_yard import CheckedYard
 from cluster_hosts import ClusterHosts, identity
 
+from raftyard import Yard
 from raftyard.actors.errors import Conflict
 from raftyard.actors.messages import NOBODY, ORCHESTRATOR
 from raftyard.actors.requests import (
@@ -105,6 +106,24 @@ def test_a_removed_node_votes_until_it_can_be_spared_and_does_not_block_the_remo
             remove(yard, leader)
         assert remove(yard, lost) == "ok"
         yard.until(lambda: voters(yard) == [leader])
+
+
+@pytest.mark.parametrize("is_noticed", [True, False], ids=["noticed", "unnoticed"])
+def test_a_voter_that_answers_but_cannot_write_is_no_part_of_the_majority(is_noticed: bool) -> None:
+    with Yard(nodes=3, clock="virtual", shape={"disks": {}}) as yard:
+        yard.update({"web": {"image": "nginx", "replicas": 2}}, within="10s")
+        healthy, full = [node.name for node in yard.view.nodes if node.role == "follower"]
+        yard.wait("1s")
+        yard.disk(full, full=True)
+        if is_noticed:
+            yard.scale({"web": 1})
+            yard.wait("900ms")  # It restarts once a second, and then answers until it has to write.
+            with pytest.raises(Conflict, match=f"{full} does not answer"):
+                yard.ask("DELETE", f"/nodes/{healthy}")
+        else:
+            assert yard.ask("DELETE", f"/nodes/{healthy}")["status"] == "removing"
+        yard.remove(full, within="10s")
+        yard.scale({"web": 3}, within="10s")
 
 
 def test_the_leader_keeps_its_vote_while_the_others_cannot_reach_each_other() -> None:
