@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import click
 
-from raftyard.actors.errors import RaftyardError
+from raftyard.actors.errors import RaftyardError, TimedOut
 from raftyard.actors.problems.words import some
 from raftyard.api.client import Client
 
@@ -74,19 +74,26 @@ def leave(client: Client, accept_loss: bool) -> None:
     here = next((host["id"] for host in hosts if host["is_here"]), None)
     if here is None or len(hosts) == 1:
         raise Failed("this server is the only one of its cluster; stop it instead")
-    click.echo(_remove_host(client, here, accept_loss, "; stop this server, and delete its data directory"))
+    click.echo(_remove_host(client, here, accept_loss, is_leaving=True))
 
 
-def _remove_host(client: Client, name: str, accept_loss: bool, advice: str = "") -> str:
-    """Return the outcome, followed by notes about what stays on the machine. `advice` is for a complete removal."""
+def _remove_host(client: Client, name: str, accept_loss: bool, *, is_leaving: bool = False) -> str:
+    """Return the outcome, followed by notes about what stays on the machine. `is_leaving` is set by `leave`."""
     hosts, volumes = client.ask("GET", "hosts")["results"], []
     with suppress(RaftyardError):  # The removal says what is wrong, if it matters.
         volumes = client.ask("GET", "volumes")["results"]
     done = client.ask("DELETE", f"hosts/{name}", accept_loss="true" if accept_loss else None)
     reason = f": {done['reason']}" if "reason" in done else ""
-    waits = f"{name} is being removed{reason}; run the command again to wait for it, or if this server restarts"
+    pending = f"{name} is being removed{reason}"
+    if done["status"] == "ok":
+        advice = "; stop this server, and delete its data directory" if is_leaving else ""
+        outcome = f"{name} removed{advice}"
+    elif is_leaving:
+        # A script would stop the server next, although the majority may still need its vote.
+        raise TimedOut(pending, hint="keep this server running, and run the command again")
+    else:
+        outcome = f"{pending}; run the command again to wait for it, or if this server restarts"
     nodes = {node for host in hosts if host["id"] == done.get("id") for node in host["nodes"]}
-    outcome = f"{name} removed{advice}" if done["status"] == "ok" else waits
     return "\n".join([outcome, *_describe_pools(volumes, nodes)])
 
 
