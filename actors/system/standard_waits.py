@@ -12,7 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from types import FrameType
+from types import FrameType, ModuleType
 from typing import Any, NamedTuple
 
 from ..real_time import find_real, monotonic
@@ -93,6 +93,16 @@ def real_library() -> Iterator[None]:
     finally:
         for owner, name, _, simulated in undone:
             setattr(owner, name, simulated)
+
+
+def replace_aliases(module: ModuleType) -> None:
+    """Extend the current replacements in `time` to the globals of a module that was imported within `real_library`."""
+    with _open.lock:
+        by_id = {id(entry.real): entry for entry in _open.replaced if entry.owner is time}
+        for alias, value in vars(module).copy().items():
+            if (entry := by_id.get(id(value))) is not None:
+                setattr(module, alias, entry.simulated)
+                _open.replaced.append(entry._replace(owner=module, name=alias))
 
 
 def list_own_systems() -> list[Waits]:

@@ -9,12 +9,12 @@ from ..standard_waits import Replacement, open_simulation
 from ..waits import Waits
 from .busy_waits import BUSY_WAITS
 from .callers import is_program
+from .clock_libraries import guard_clock_libraries
 from .clocks import CLOCKS, PROCESSOR_CLOCKS, RANDOM, SLEEP_BY_NAME, UUID4
 from .dates import DATES
 from .locks import LOCKS
 from .stored_clocks import find_stored_clocks
 from .threads import THREADS
-from .time_machine import guard_time_machine
 from .unsimulated import FILE_TIMES, PROCESSES
 
 _ONLY_ON_ONE_CLOCK = (*PROCESSOR_CLOCKS, *RANDOM, UUID4, *LOCKS, *BUSY_WAITS, *PROCESSES, *FILE_TIMES)
@@ -28,7 +28,7 @@ It saves time because a test suite opens many systems."""
 def replace_standard_library(waits: Waits) -> None:
     """Apply the replacements until the system is closed. Without `one_clock`, only apply the replacements that warn."""
     one_clock = waits.system.one_clock
-    replacements = [*CLOCKS, *THREADS, guard_time_machine()]
+    replacements = [*CLOCKS, *THREADS, guard_clock_libraries()]
     if one_clock is not False:
         replacements += DATES.values()
     if one_clock:

@@ -73,6 +73,23 @@ with Virtual(one_clock=False) as system, system.capture_pykka():
     assert run_program(program) == ["2030", "2030"]
 
 
+def test_freezegun_restores_the_right_clocks_if_it_is_imported_while_they_are_replaced():
+    pytest.importorskip("freezegun")
+    program = """
+import inspect, time
+with Virtual(one_clock=True):
+    import freezegun
+    before = time.time()
+    with freezegun.freeze_time(DATE):
+        time.sleep(60)
+    print(time.time() - before)
+with freezegun.freeze_time(DATE):
+    pass
+print(inspect.isbuiltin(time.time))  # Anything else crashes time-machine.
+"""
+    assert run_program(program) == ["60.0", "True"]
+
+
 def test_a_live_yard_runs_under_freezegun_unless_its_replicas_are_real():
     pytest.importorskip("freezegun")
     program = """
