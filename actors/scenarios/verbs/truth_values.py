@@ -22,6 +22,8 @@ def describe_fixed_result(result: object, function: object) -> str | None:
     value."""
     if type(result) is tuple and any(isinstance(item, bool) for item in result):
         return _TUPLE
+    if isinstance(result, list | set) and any(item is False for item in result):
+        return f"it returns a {type(result).__name__} of truth values; write any(...) or all(...)"
     if isgenerator(result) or iscoroutine(result) or isroutine(result):
         return f"it returns a {type(result).__name__}, which is always true"
     constants = getattr(getattr(function, "__code__", None), "co_consts", ())

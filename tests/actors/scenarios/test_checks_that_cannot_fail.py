@@ -75,6 +75,7 @@ def test_a_file_warns_of_a_check_that_cannot_fail(steps: str, warning: str | Non
     [
         (lambda view: (view.now > 99, view.leader is None), "a tuple is always true"),
         (lambda view: (node.term > 99 for node in view.nodes), "it returns a generator"),
+        (lambda view: [view.now > 99, view.leader is None], "it returns a list of truth values"),
         (lambda view: view.leader == "node_7" or "node_8", "'node_8' is a constant"),
         (lambda view: view.now >= 0, "has watched for no time"),
     ],
