@@ -15,9 +15,8 @@ from .web_server import Route
 TO_HTTPS = "txn.to_https"
 """The variable with the target of a redirect to HTTPS, which the frontend leaves to a backend with headers."""
 MIN_COMPRESSED_BYTES = 500
-_FILE_TYPES = "text/css text/javascript application/javascript application/x-javascript application/wasm image/svg+xml"
-"""The types of answers that are never streams."""
-_OTHER_TYPES = (
+_COMPRESSED_TYPES = (
+    "text/css text/javascript application/javascript application/x-javascript application/wasm image/svg+xml "
     "text/html text/plain text/csv text/markdown text/xml application/json application/ld+json "
     "application/manifest+json application/xml application/xhtml+xml application/rss+xml application/atom+xml"
 )
@@ -55,7 +54,7 @@ def page_rules(settings: Domain) -> Iterator[str]:
 def compression_rules() -> Iterator[str]:
     """Yield the lines of a backend that compresses the answers which `mark_uncompressed` has not marked."""
     yield "  compression algo gzip"
-    yield f"  compression type {_FILE_TYPES} {_OTHER_TYPES}"
+    yield f"  compression type {_COMPRESSED_TYPES}"
     yield f"  http-response del-header content-encoding if {{ res.hdr(content-encoding) -m str {_AS_IT_IS} }}"
 
 
@@ -64,6 +63,6 @@ def mark_uncompressed(condition: str) -> Iterator[str]:
     the end of each piece back until the next one arrives. It decides before any rule of its backend has seen the
     answer, so an earlier hop has to pretend that the answer is already encoded."""
     yield "  acl needs_no_mark res.hdr(content-encoding) -m found"
+    # The type does not identify a stream: SockJS sends its messages as JavaScript.
     yield f"  acl needs_no_mark res.hdr_val(content-length) ge {MIN_COMPRESSED_BYTES}"
-    yield f"  acl needs_no_mark res.hdr(content-type) -m beg -i {_FILE_TYPES}"
     yield f"  http-response set-header content-encoding {_AS_IT_IS} if {condition} !needs_no_mark"

@@ -154,7 +154,7 @@ def test_other_answers_and_other_routes_are_not(shop: Shop, domain: str, status:
 
 
 @pytest.mark.parametrize("domain", COMPRESSING)
-@pytest.mark.parametrize("kind", ["text/event-stream", "text/html", "text/plain", "application/json"])
+@pytest.mark.parametrize("kind", ["text/event-stream", "text/html", "application/json", "application/javascript"])
 def test_each_piece_of_a_stream_arrives_before_the_next_is_sent(shop: Shop, domain: str, kind: str) -> None:
     with ask(shop, domain, f"/200/stream/{kind}") as answer:
         assert "Content-Encoding" not in answer.headers
