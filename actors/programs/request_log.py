@@ -28,7 +28,7 @@ MAX_FILE_BYTES = 4 << 20
 MAX_DAYS = 30
 PIPE_BYTES = 1 << 20
 LINES, COUNTS, LOCK, DELETED = ".log", ".counts", "lock", "deleted"
-REVISION = b"1"
+REVISION = b"2"
 """Incremented when the stored lines change. The process outlives an upgrade, so the server replaces an older one."""
 GAP = b"!"
 UNLOGGED = "unlogged"
@@ -50,6 +50,9 @@ _LEFT = (b"CC", b"CH", b"CQ")
 """HAProxy's states for a visitor who has left before the answer began."""
 _BROKEN_OFF = (b"SD", b"sD", b"SL")
 """HAProxy's states for a replica that has hung up, or has timed out, after its answer began."""
+_NO_ERROR = b"0"
+"""The state can be followed by the code with which the replica has reset its HTTP/2 stream. This code means that the
+answer is complete, as when a gRPC server ends a call whose client could still send."""
 _UNLOGGED = UNLOGGED.encode()
 
 
@@ -113,10 +116,10 @@ class Writer:
         if owner == _UNLOGGED:
             return
         status = max(0, int(code))
-        if state in _LEFT:
+        if state.startswith(_LEFT):
             status = 499
-        elif state in _BROKEN_OFF and 200 <= status < 400:  # Neither a WebSocket's end, nor an upload that was refused.
-            status = 502
+        elif state.startswith(_BROKEN_OFF) and state[2:] != _NO_ERROR and 200 <= status < 400:
+            status = 502  # Other statuses belong to a WebSocket's end, or to an upload that was refused.
         took_ms = max(0, int(took))
         texts = b" ".join([_as_text(replica), _as_text(visitor), _as_text(domain), _as_text(method), _as_text(path)])
         time_us = self._next_time(int(logged))

@@ -36,10 +36,16 @@ def log_rules(visitor: str) -> list[str]:
     most fields, which are therefore written in hex."""
     limits = {"txn.replica": 200, visitor: 64, "txn.domain": 253, "txn.method": 32, "txn.path": MAX_PATH_BYTES}
     texts = " ".join([f"%[var({name}),bytes(0,{most}),hex]" for name, most in limits.items()])
+    before_state = "%[date(0,us)] %[var(txn.to),field(6,|)]"
+    after_state = f"%ST %Ta %B {texts}"
     return [
         "log stdout len 4095 format raw local0 info",
         "option dontlognull",
-        f'log-format "%[date(0,us)] %[var(txn.to),field(6,|)] %ts %ST %Ta %B {texts}"',
+        ".if version_atleast(3.0)",
+        f'log-format "{before_state} %ts%[bs.rst_code] {after_state}"',
+        ".else",
+        f'log-format "{before_state} %ts {after_state}"',
+        ".endif",
         "http-request set-var(txn.domain) req.fhdr(host),field(-1,@),field(1,:),lower",
         "http-request set-var-fmt(txn.method) %[method]",
     ]

@@ -14,10 +14,13 @@ from typing import Any
 import pytest
 from replica import published
 from served_shop import Shop, haproxy_version, needs_haproxy
+from waiting import until
 
 from raftyard.actors.ingress.domains.authority import issue, new_authority
 from raftyard.actors.ingress.domains.web_server import Route
 from raftyard.actors.ingress.ports.proxy_interface import Backend
+from raftyard.actors.ingress.requests.reading import read_page
+from raftyard.actors.messages.request_log import ReadRequests
 from raftyard.actors.state.specs.service import Domain
 from raftyard.actors.state.values.certificates import without_key
 
@@ -95,7 +98,7 @@ def test_a_call_gets_its_messages_and_status(channel: Any, kind: str, method: st
 
 
 def test_a_stream_that_is_refused_ends_while_its_client_could_still_send(channel: Any) -> None:
-    # HAProxy 2.6 cancels the stream after its status, and this client reports whichever it has read last.
+    # HAProxy 2.6 takes the reset that follows the status for an error, and usually cancels the stream.
     statuses = [["NOT_FOUND"]] if haproxy_version() >= (3, 0) else [["NOT_FOUND"], ["CANCELLED"]]
     call = channel.stream_stream("/Orders/RefuseChat")
     for _ in range(20):
@@ -104,6 +107,30 @@ def test_a_stream_that_is_refused_ends_while_its_client_could_still_send(channel
         result = outcome(lambda unsent=unsent: call(iter(unsent.get, None), timeout=WAIT_S))
         unsent.put(None)
         assert result in statuses
+
+
+def test_only_a_stream_that_ends_without_its_status_is_logged_as_broken_off(tmp_path: Path) -> None:
+    if haproxy_version() < (3, 0):
+        pytest.skip("HAProxy 2.6 breaks both streams off")
+
+    def read_statuses() -> dict[str, str]:
+        page = read_page(tmp_path / ".domains/requests", ReadRequests(ref=0, reply_to="", name="", cluster="0"))
+        return dict(line.split()[-4:-2] for line in page["lines"])
+
+    with served_orders(tmp_path, protocol="grpc") as channel, ExitStack() as stack:
+
+        def open_stream(method: str) -> Any:
+            unsent: SimpleQueue[bytes | None] = SimpleQueue()
+            unsent.put(b"7")
+            stack.callback(unsent.put, None)
+            return channel.stream_stream(method)(iter(unsent.get, None), timeout=WAIT_S)
+
+        assert outcome(lambda: open_stream("/Orders/RefuseChat")) == ["NOT_FOUND"]
+        chat = open_stream("/Orders/Chat")
+        assert next(chat) == b"7"
+        outcome(lambda: channel.unary_unary("/Orders/Die")(b"7", timeout=WAIT_S))
+        until(lambda: len(read_statuses()) == 3)
+    assert read_statuses() == {"/Orders/RefuseChat": "200", "/Orders/Chat": "502", "/Orders/Die": "502"}
 
 
 @pytest.mark.parametrize("protocol", ["grpc", "https"])
