@@ -14,7 +14,7 @@ from http.client import HTTPResponse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from struct import pack
-from threading import Thread
+from threading import Semaphore, Thread
 from typing import Any, NamedTuple
 
 import pytest
@@ -49,11 +49,12 @@ class Received(NamedTuple):
 
 
 class Handler(BaseHTTPRequestHandler):
-    """/die hangs up after the request, /reset in the middle of it, and /half in the middle of the answer. /500 is
-    answered with that status."""
+    """/die hangs up after the request, /reset in the middle of it, and /half in the middle of the answer, once
+    `breaks_off` is released. /500 is answered with that status."""
 
     protocol_version = "HTTP/1.1"
     server: Any
+    breaks_off = Semaphore(0)
 
     def do_GET(self) -> None:
         self.server.received.append(Received(self.path, self.client_address[1], [*map(str.lower, self.headers)]))
@@ -70,6 +71,8 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Content-Length", "4" if self.close_connection else "2")
         self.end_headers()
         self.wfile.write(b"ok")
+        if self.path == "/half":
+            self.breaks_off.acquire(timeout=30)
 
     do_POST = do_PROPFIND = do_GET
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import signal
 from collections.abc import Iterator
+from http.client import HTTPResponse
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
-from served_shop import Shop, haproxy_version, needs_haproxy, served_shop
+from served_shop import Handler, Shop, haproxy_version, needs_haproxy, served_shop
 from waiting import until
 
 from raftyard.actors.ingress.domains.haproxy import HAProxy
@@ -64,9 +65,14 @@ def test_each_request_is_logged_with_its_owner_and_replica_but_without_secrets(s
 
 
 def test_an_answer_that_its_replica_breaks_off_is_an_error(shop: Shop) -> None:
-    """With HTTP/2, HAProxy 3.0 sometimes blames the visitor for an answer that breaks off as soon as it has begun."""
+    """HAProxy 3.0 sometimes blames the visitor if the beginning and the end arrive together, so the replica waits."""
     for domain in ("plain.test", "https.test"):
-        shop.curl(domain, "/half", options="--http1.1")
+        with shop.connect() as connection, HTTPResponse(connection) as answer:
+            connection.sendall(f"GET /half HTTP/1.1\r\nHost: {domain}\r\n\r\n".encode())
+            answer.begin()
+            assert answer.read(2) == b"ok"
+            Handler.breaks_off.release()
+            assert answer.read(2) == b""
         shop.curl(domain, "/", options="--http1.1")
     assert sorted(line.split()[-2:] for line in logged(shop)) == [["/", "200"]] * 2 + [["/half", "502"]] * 2
 
