@@ -609,7 +609,8 @@ class Connection:
         """Return for how long an HTTP request has waited for its answer, or 0. After an upgrade, as to a WebSocket,
         nothing needs an answer, and neither does a request whose headers are incomplete."""
         client, server = self.client, self.server
-        if not client.request or server.has_ended or (server.passed and client.heard_at <= server.heard_at):
+        has_answer = server.passed and not server.is_interim and client.heard_at <= server.heard_at
+        if not client.request or server.has_ended or has_answer:
             return 0.0
         is_upgraded = server.head and (server.head.startswith(UPGRADED) or not server.head.startswith(HTTP))
         is_incomplete = client.question and END_OF_HEADERS not in client.question

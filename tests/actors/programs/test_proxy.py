@@ -174,6 +174,7 @@ def test_only_requests_that_still_need_an_answer_count_as_waiting(proxy: ProxyPr
         (b"SELECT 1", b"1", b"LISTEN"),
         (b"GET /scanner HTTP/1.1\r\n",),
         (),
+        (b"GET /items/16 HTTP/1.1\r\n\r\n", b"HTTP/1.1 103 Early Hints\r\n\r\n"),
         (b"GET /items/17?page=2 HTTP/1.1\r\n\r\n",),
     ]
     rows = []
@@ -181,7 +182,7 @@ def test_only_requests_that_still_need_an_answer_count_as_waiting(proxy: ProxyPr
     def has_waiting() -> bool:
         (traffic,) = proxy.traffic().values()
         rows.extend(traffic.get("paths", ()))
-        return any(row[4] for row in rows)
+        return any(row[4] == 2 for row in rows)
 
     with ExitStack() as stack:
         for messages in conversations:
@@ -191,7 +192,7 @@ def test_only_requests_that_still_need_an_answer_count_as_waiting(proxy: ProxyPr
                 ends[1 - turn % 2].recv(1000)
         until(has_waiting, WITHIN_S)
 
-    assert [row[2:6] for row in rows if row[4]] == [[hash_path(b"GET /items/4"), 0, 1, 0]]
+    assert {(row[2], row[3], row[5]) for row in rows if row[4]} == {(hash_path(b"GET /items/4"), 0, 0)}
     assert [row[2] for row in rows if row[6]] == [hash_path(b"GET /socket"), hash_path(b"GET /events")]
 
 
