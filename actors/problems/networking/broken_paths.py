@@ -1,4 +1,4 @@
-"""Reports the paths that used to succeed and now only get server errors, as `programs/proxy/broken_paths.py` finds
+"""Reports the paths that used to succeed and now only get server errors, as `programs/proxy/traffic.py` finds
 them. Paths can contain secrets, so none is named."""
 
 from __future__ import annotations

@@ -32,14 +32,14 @@ cheap."""
 _METHOD_AND_PATH = re.compile(rb"[A-Z]* ?[^ ?\r]*")
 _ID = re.compile(rb"/[^/\d]*\d[^/]*")
 MAX_KNOWN_PATHS = 2_048
-"""How many paths are remembered. The one that was requested longest ago makes room."""
+"""A success is remembered until at least this many other paths have succeeded. The same applies to errors."""
 MIN_ERRORS, LASTS_S = 5, 30.0
 """Fewer errors, or a shorter burst of them, may come from a scanner or a restart of the database."""
 MIN_SILENCE_S, MAX_SILENCE_S = 60.0, 3_600.0
 """Nobody knows whether a path without visitors is still broken. It counts for five of the usual intervals between its
 errors, within these bounds."""
 _INTERVALS = 5
-_SUCCESSES = (b"2", b"3")
+_SUCCESSES = b"23"
 
 
 class PathCounts:
@@ -169,9 +169,10 @@ class BrokenPath(NamedTuple):
 class _Errors:
     """The server errors that a path has had in a row."""
 
-    __slots__ = ("count", "first_at", "first_versions", "last_at", "last_versions")
+    __slots__ = ("count", "first_at", "first_versions", "last_at", "last_versions", "working_versions")
 
-    def __init__(self, versions: Versions, now: float) -> None:
+    def __init__(self, working_versions: Versions, versions: Versions, now: float) -> None:
+        self.working_versions = working_versions
         self.count = 0
         self.first_at = self.last_at = now
         self.first_versions = self.last_versions = versions
@@ -189,40 +190,49 @@ class BrokenPaths:
 
     def __init__(self) -> None:
         self._working: dict[int, Versions] = {}
-        """The paths that have succeeded, with who answered last. The latest request comes last."""
+        """The paths that have succeeded, with who answered last. Once it is full, it replaces `_worked_earlier`."""
+        self._worked_earlier: dict[int, Versions] = {}
         self._errors: dict[int, _Errors] = {}
+        """The paths that have failed since, which no successes of other paths displace. The latest error comes last."""
 
     def record(self, path: int, status: bytes | bytearray, took_s: float, versions: Versions, now: float) -> None:
         """Record an answer. A status such as 404 is no error, but neither does it show that a path has ever worked."""
-        working = self._working.pop(path, None)
-        if status.startswith(_SUCCESSES):
-            working = versions
-        if working is None:
+        kind = status[0] if status else 0
+        if kind == _SERVER_ERROR:
+            if status == b"500" or took_s < OVERDUE_S:  # Long polls can end with a timeout.
+                self._record_error(path, versions, now)
             return
-        self._working[path] = working
-        if len(self._working) > MAX_KNOWN_PATHS:
-            self._forget_oldest()
-        if not status.startswith(b"5"):
-            self._errors.pop(path, None)
-        elif status == b"500" or took_s < OVERDUE_S:  # Long polls can end with a timeout.
-            errors = self._errors.setdefault(path, _Errors(versions, now))
-            errors.count += 1
-            errors.last_at = now
-            errors.last_versions = versions
+        errors = self._errors.pop(path, None)
+        if kind in _SUCCESSES:
+            self._working[path] = versions
+        elif errors is not None:
+            self._working[path] = errors.working_versions
+        if len(self._working) >= MAX_KNOWN_PATHS:
+            self._worked_earlier = self._working
+            self._working = {}
 
-    def _forget_oldest(self) -> None:
-        oldest = next(iter(self._working))
-        del self._working[oldest]
-        self._errors.pop(oldest, None)
+    def _record_error(self, path: int, versions: Versions, now: float) -> None:
+        errors = self._errors.pop(path, None)
+        if errors is None:
+            working = self._working.get(path, self._worked_earlier.get(path))
+            if working is None:
+                return
+            errors = _Errors(working, versions, now)
+        errors.count += 1
+        errors.last_at = now
+        errors.last_versions = versions
+        self._errors[path] = errors
+        if len(self._errors) > MAX_KNOWN_PATHS:
+            del self._errors[next(iter(self._errors))]
 
     def list_broken(self, serving: Versions, now: float) -> list[BrokenPath]:
         """List the broken paths. The errors of a version that has stopped say nothing about the serving ones."""
         broken = []
-        for path, errors in self._errors.items():
+        for errors in self._errors.values():
             has_stopped = errors.last_versions and errors.last_versions.isdisjoint(serving)
             if errors.is_lasting(now) and not has_stopped:
                 # If another host had several versions, the old one has probably succeeded, and the new one failed.
-                _, working = min(self._working[path], default=(0, 0))
+                _, working = min(errors.working_versions, default=(0, 0))
                 _, failing = max(errors.first_versions, default=(0, 0))
                 broken.append(BrokenPath(errors.count, working, failing))
         return broken

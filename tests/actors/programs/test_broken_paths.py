@@ -68,6 +68,15 @@ def test_other_errors_raise_no_alarm(before: bytes, status: int, times_s: range,
     assert not paths.list_broken(NEW, 60)
 
 
+def test_it_stays_broken_while_a_crawler_visits_more_paths_than_are_remembered() -> None:
+    paths = after_success()
+    answer(paths, 500, range(60))
+    for other in range(2, 2 * MAX_KNOWN_PATHS + 3):
+        answer(paths, 200, range(60, 61), path=other)
+    answer(paths, 500, range(61, 62))
+    assert paths.list_broken(NEW, 62) == [BrokenPath(61, 1, 2)]
+
+
 def test_any_number_of_other_paths_neither_hides_a_broken_one_nor_adds_to_it() -> None:
     paths = after_success()
     for second in range(40):
