@@ -22,6 +22,7 @@ import time
 from binascii import unhexlify
 from bisect import bisect_left
 from contextlib import suppress
+from functools import lru_cache
 
 MAX_BYTES = 100 << 20
 MAX_FILE_BYTES = 4 << 20
@@ -112,16 +113,17 @@ class Writer:
                 self._add_counts(owner.decode(), minute * 60, numbers)
 
     def _add_line(self, line: bytes, stored: list[bytes], counts: dict[tuple[bytes, int], list[int]]) -> None:
-        logged, owner, state, code, took, size, replica, visitor, domain, method, path = line.split(b" ")
+        logged, owner, state, code, took, size, encoded = line.split(b" ", 6)
         if owner == _UNLOGGED:
             return
         status = max(0, int(code))
-        if state.startswith(_LEFT):
+        if state[:2] in _LEFT:
             status = 499
-        elif state.startswith(_BROKEN_OFF) and state[2:] != _NO_ERROR and 200 <= status < 400:
+        elif state[:2] in _BROKEN_OFF and state[2:] != _NO_ERROR and 200 <= status < 400:
             status = 502  # Other statuses belong to a WebSocket's end, or to an upload that was refused.
         took_ms = max(0, int(took))
-        texts = b" ".join([_as_text(replica), _as_text(visitor), _as_text(domain), _as_text(method), _as_text(path)])
+        recurring, _, path = encoded.rpartition(b" ")
+        texts = _decode_recurring(recurring) + b" " + _as_text(path)
         time_us = self._next_time(int(logged))
         stored.append(b"%d %s %s %d %dms %dB\n" % (time_us, owner, texts, status, took_ms, int(size)))
         if owner == b"-":
@@ -196,6 +198,13 @@ class Writer:
                 os.pwrite(file, SLOT.pack(began_s, *sums), place)
         finally:
             os.close(file)
+
+
+@lru_cache(maxsize=1_024)
+def _decode_recurring(fields: bytes) -> bytes:
+    """Decode the fields that most of a visitor's requests have in common. Raises ValueError."""
+    replica, visitor, domain, method = fields.split(b" ")
+    return b" ".join([_as_text(replica), _as_text(visitor), _as_text(domain), _as_text(method)])
 
 
 def _as_text(field: bytes) -> bytes:

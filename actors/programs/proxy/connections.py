@@ -24,10 +24,12 @@ from .domain_clients import (
 )
 from .forwarding import Forwarded
 from .http_answers import (
+    CLASS,
     END_BYTES,
     END_OF_HEADERS,
     HEAD_BYTES,
     HTTP,
+    INFORMATIONAL,
     STATUS,
     UPGRADED,
     is_unfinished,
@@ -242,7 +244,7 @@ class Side:
             if self.heard_at < other.heard_at and (_BUFFER.startswith(_REQUESTS) or self._has_rare_method(size)):
                 self.request = _BUFFER[: size if size < _REQUEST_BYTES else _REQUEST_BYTES]
                 self.is_asking = self.is_of_domain
-                if not self.is_forwarded:
+                if not (self.is_of_domain or self.is_forwarded):  # HAProxy or the other host has named the visitor.
                     size = self._introduce(size)
             if self.heard_at < other.heard_at and _BUFFER.startswith(_REPEATABLE):
                 self.question = question = bytes(_VIEW[:size])
@@ -277,7 +279,7 @@ class Side:
         if not self.is_interim:
             self.asked = other.question
             other.question = b""
-        start = skip_interim_answers(_BUFFER, size)
+        start = skip_interim_answers(_BUFFER, size) if _BUFFER[CLASS] == INFORMATIONAL else 0
         self.is_interim = start == size
         self.streak = -start  # Interim answers do not count towards the length of the final one.
         if self.is_interim:
@@ -298,11 +300,12 @@ class Side:
     def _begin_answer(self, size: int) -> int:
         """Add a header with the replica's name to an answer for the client of a domain. Returns the new size of the
         data in the buffer."""
-        start = skip_interim_answers(_BUFFER, size)
+        is_informational = _BUFFER[CLASS] == INFORMATIONAL
+        start = skip_interim_answers(_BUFFER, size) if is_informational else 0
         if start == size:
             return size
         self.other.is_asking = False
-        if _BUFFER.startswith(UPGRADED, start):
+        if is_informational and _BUFFER.startswith(UPGRADED, start):
             self.other.is_of_domain = False
             self.other.versions = None
         elif self.connection.is_turn:

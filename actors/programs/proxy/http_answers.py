@@ -14,6 +14,9 @@ END_BYTES = 16
 HTTP = b"HTTP/1."
 STATUS = slice(9, 12)
 """The place of the status code in an answer."""
+CLASS = 9
+"""The place of its first digit, which is much quicker to check than a pattern."""
+INFORMATIONAL = ord("1")
 UPGRADED = b"HTTP/1.1 101"
 END_OF_HEADERS = b"\r\n\r\n"
 _LAST_CHUNK = re.compile(rb"(\A|\n)0{1,8}\r\n\r\n\Z")

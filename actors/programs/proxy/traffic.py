@@ -14,12 +14,10 @@ from typing import Any, NamedTuple
 from zlib import crc32
 
 from .agreed import OVERDUE_S, SLOW_S
-from .http_answers import UPGRADED
+from .http_answers import CLASS, UPGRADED
 from .versions import Versions
 
 _BOUNDS_S = (0.005, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0)
-_CLASS = 9
-"""The position of the status code's first digit in an answer such as `HTTP/1.1 200 OK`."""
 _SERVER_ERROR = ord("5")
 _RETRIES_S = 0.3
 """Web servers repeat a request after a hang-up, so all hang-ups within this time count as one."""
@@ -30,7 +28,7 @@ MAX_QUICK_ANSWERS = 5
 """Paths are only recorded for this many of a replica's quick answers, so that counting the remaining answers stays
 cheap."""
 _METHOD_AND_PATH = re.compile(rb"[A-Z]* ?[^ ?\r]*")
-_ID = re.compile(rb"/[^/\d]*\d[^/]*")
+_ID = re.compile(rb"/[^/0-9]*+[0-9][^/]*")
 MAX_KNOWN_PATHS = 2_048
 """A success is remembered until at least this many other paths have succeeded. The same applies to errors."""
 MIN_ERRORS, LASTS_S = 5, 30.0
@@ -90,15 +88,15 @@ class Traffic:
         self, address: tuple[str, int], request: bytes | bytearray, head: bytes | bytearray, took_s: float
     ) -> None:
         """Count an answer of a replica, even if the client was forwarded by another host."""
-        if len(head) <= _CLASS or not (head[_CLASS] in self.answers or head.startswith(UPGRADED)):
+        if len(head) <= CLASS or not (head[CLASS] in self.answers or head.startswith(UPGRADED)):
             return
         counts = self.by_replica[address]
-        if head[_CLASS] == _SERVER_ERROR:
+        if head[CLASS] == _SERVER_ERROR:
             counts[1] += 1
             self.counts_for(address, request).errors += 1
             return
         counts[0] += 1
-        if (counts[0] <= MAX_QUICK_ANSWERS or took_s >= SLOW_S) and not head.startswith(_NOT_FOUND, _CLASS):
+        if (counts[0] <= MAX_QUICK_ANSWERS or took_s >= SLOW_S) and not head.startswith(_NOT_FOUND, CLASS):
             of_path = self.counts_for(address, request)
             of_path.answer_s = max(of_path.answer_s, round(took_s, 3), 0.001)
 
@@ -130,7 +128,7 @@ class Traffic:
 
     def answered(self, head: bytes | bytearray, took_s: float) -> None:
         """Count an answer that starts with `head`, and that began `took_s` after the end of its request."""
-        counts = self.answers.get(head[_CLASS]) if len(head) > _CLASS else None
+        counts = self.answers.get(head[CLASS]) if len(head) > CLASS else None
         if counts is not None:
             counts[bisect_left(_BOUNDS_S, took_s)] += 1
             self.took_s += took_s

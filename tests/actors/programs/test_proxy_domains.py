@@ -54,6 +54,13 @@ def test_two_hosts_together_repeat_a_get_once_and_a_post_never(hosts: ProxyPair,
     assert not replica.is_asked()
 
 
+def test_the_proxy_leaves_it_to_haproxy_to_name_the_visitor(hosts: ProxyPair) -> None:
+    replica = Replica()
+    beginning = b"GET / HTTP/1.1\r\nCookie: long"
+    with ask(hosts, replica, beginning), replica.accept() as accepted:
+        assert accepted.recv(4096) == beginning
+
+
 def test_a_later_get_of_the_same_connection_is_repeated_too(hosts: ProxyPair) -> None:
     replica = Replica()
     with ask(hosts, replica, b"GET /1 HTTP/1.1\r\n\r\n") as client:
