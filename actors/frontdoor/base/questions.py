@@ -8,7 +8,9 @@ from typing import Any, NamedTuple, TypeVar, overload
 from ...errors import UPGRADE_ALL_HOSTS, Conflict, NoLeader, RaftyardError
 from ...leader.answers.kinds import TypedQuestion
 from ...messages import DescribeState, Message, NodeAnswer, node_actor
+from ...state.values.commands import RULES, rules_for
 from ...system import Promise, Timer
+from ...transport.host_table import HostTable
 from .claims import Claims
 from .door import FrontDoor
 
@@ -40,9 +42,10 @@ class _Question(NamedTuple):
 class Questions:
     """The open questions to the nodes of one cluster."""
 
-    def __init__(self, door: FrontDoor, claims: Claims) -> None:
+    def __init__(self, door: FrontDoor, claims: Claims, hosts: HostTable) -> None:
         self._door = door
         self._claims = claims
+        self._hosts = hosts
         self._next_ref = 0
         self._open: dict[int, _Question] = {}
 
@@ -79,6 +82,11 @@ class Questions:
     ) -> Promise:
         """Get a linearizable answer from the leader, repeating the question after `within_s`. Fails with NoLeader if
         no leader answers in time, and with `missing` if nothing has the name in the question."""
+        leader = self._claims.leader
+        if leader is not None and not self._can_read(leader, question):
+            refused: Promise[Any] = self._door.context.promise()
+            refused.fail(_older_leader_error(leader))
+            return refused
         me = self._door.context.name
 
         def check_exists(value: Any) -> Any:
@@ -129,6 +137,17 @@ class Questions:
         """Stop waiting for missing answers."""
         self._close(message.ref)
 
+    def _can_read(self, node: str, question: TypedQuestion[Any]) -> bool:
+        """Check whether a node's host knows all fields of the specs in a question. If not, it would drop the question
+        without an answer."""
+        if question.message.of is None:
+            return True
+        host_id = self._hosts.get(node_actor(self._door.id, node))
+        if host_id is None or host_id == self._hosts.me:
+            return True
+        host = self._hosts.hosts.find(host_id)
+        return host is None or host.rules >= RULES or host.rules >= rules_for(question.message.of)
+
     def _expect(self, missing: set[str], within_s: float) -> tuple[int, Promise[Answers]]:
         self._next_ref += 1
         ref, promise = self._next_ref, self._door.context.promise()
@@ -152,8 +171,7 @@ class Questions:
         def answered(answers: Promise[Answers]) -> None:
             answer = answers.result().get(leader)
             if answer is not None and answer.is_too_new:
-                older = f"{leader} leads, and its host has an older version of Raftyard, which cannot answer this"
-                promise.fail(Conflict(older, hint=UPGRADE_ALL_HOSTS))
+                promise.fail(_older_leader_error(leader))
             elif answer is not None and answer.error is None:
                 promise.keep(answer.value)
             elif self._door.context.now() < until:
@@ -164,3 +182,8 @@ class Questions:
                 promise.fail(self._claims.no_leader())
 
         self.ask((leader,), message, within_s).on_settled(answered)
+
+
+def _older_leader_error(leader: str) -> Conflict:
+    text = f"{leader} leads, and its host has an older version of Raftyard, which cannot answer this"
+    return Conflict(text, hint=UPGRADE_ALL_HOSTS)

@@ -20,9 +20,11 @@ from raftyard.actors.requests import (
     ChangeSettings,
     CreateClusterRequest,
     DescribeHosts,
+    DescribePlan,
     DescribeServices,
     SubmitServiceCall,
 )
+from raftyard.actors.state.rules import Rules
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.values import commands
 from raftyard.actors.system import Promise
@@ -138,6 +140,18 @@ def test_a_question_that_an_older_leader_does_not_know_does_it_no_harm() -> None
         settings = front._sender.change(commands.ChangeSettings(preemption=False), NOBODY, QuestionKind("tomorrow")())
         hosts.until(lambda: settings.kept)
         assert hosts.leader("b") == "node_0"
+
+
+def test_an_older_leader_is_not_asked_about_a_spec_that_it_cannot_read() -> None:
+    def plan(**settings: bool) -> DescribePlan:
+        web = {"image": "web", "x-raftyard": {"domains": [{"name": "shop.test", **settings}]}}
+        return DescribePlan(body={"stack": {"name": "shop", "document": {"services": {"web": web}}}})
+
+    with ClusterHosts(2, rules=Rules.DOMAINS_CHANGE_ANSWERS - 1) as hosts:
+        hosts.until(lambda: len(hosts.voters("b")) == 2)
+        assert hosts.ask("b", plan(sticky=True))["services"]
+        with pytest.raises(Conflict, match="node_0 leads, and its host has an older version"):
+            hosts.ask("b", plan(compress=True))
 
 
 def test_further_clusters_follow_the_rules_of_cluster_0() -> None:
