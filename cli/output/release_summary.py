@@ -58,7 +58,8 @@ def describe_failure(stack: str, rollout: RolloutView, logs_command: str) -> Ite
         yield from [f"  | {line}" for line in output.split("\n") if line]
         headline = ""
     for problem in rollout["problems"]:
-        if problem["kind"] in ("out-of-memory", "memory-kills") and problem["service"] not in failed:
+        lacks_memory = problem["kind"] in ("out-of-memory", "memory-kills") and problem["service"] not in failed
+        if lacks_memory or problem["kind"] == "release-backup-failed":
             yield f"{problem['sentence']} {problem['reason']}"
     outcomes = {service["name"]: service["outcome"] for service in rollout["services"] if "outcome" in service}
     yield from _align_services(stack, outcomes | rollout.get("leaving", {}))

@@ -147,6 +147,7 @@ def _follow(
         return FAILED
     if rollout["state"] == "failed":
         _report_problems([service["problem"] for service in services.values() if "problem" in service])
+        _report_problems([problem for problem in rollout["problems"] if problem["kind"] == "release-backup-failed"])
         if not any(service.get("problem", {}).get("command") == logs for service in services.values()):
             click.echo(f"Logs: {printable(logs)}", err=True)
         _report_outcomes(services, rollout.get("command", ""))

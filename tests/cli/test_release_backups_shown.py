@@ -72,6 +72,15 @@ def test_a_failure_and_a_rollback_print_commands_that_work(shop):
     assert "shop_data restored" in shop.run(restore)
 
 
+def test_each_attempt_says_why_a_required_backup_has_failed(shop):
+    shop.repositories.problem = "connection refused"
+    required = document(2)
+    required["volumes"]["data"]["x-raftyard"]["backup"]["before_release"] = "required"
+    Path("compose.yaml").write_text(json.dumps(required))
+    for command in ("up", "up", "service update shop_web --image shop:3 --wait"):
+        assert "The backup failed: connection refused." in " ".join(shop.run(command, 1).split())
+
+
 @pytest.mark.release("long-tests")
 def test_every_caller_keeps_half_of_its_limit(shop):
     shop.repositories.takes_s["backup"] = 1_000

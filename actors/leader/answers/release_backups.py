@@ -59,18 +59,19 @@ def _gather_backup_facts(source: Source, name: str, log_index: int, *, with_undo
         return None
     newest, wait = history.releases[-1], source.state.backup_waits.get(subject)
     is_own = log_index in (0, newest.origin.index)
-    facts = BackupFacts(own=describe_backups(source, newest) if is_own or wait else [], undoing=[])
+    lacks_backup = source.state.lacks_release_backup(subject)
+    facts = BackupFacts(own=describe_backups(source, newest) if is_own or wait or lacks_backup else [], undoing=[])
     for view in facts["own"]:
         if wait is not None and view["state"] in ("due", "running"):
             view["within_s"] = wait.within_s
-    if source.state.lacks_release_backup(subject):
+    if lacks_backup:
         facts["has_failed_release"] = True
     if with_undoing and newest.restores is None:
         timeline = source.state.read_releases(stack, "" if stack else name)
         # Repeating a failed deployment makes no release.
         if is_own or timeline.judge_release(newest) != "worked":
             facts["undoing"] = _describe_undoing(source, list_failed_releases(timeline))
-        if facts.get("has_failed_release"):  # This release has damaged nothing, but an earlier one may have.
+        if lacks_backup:  # This release has damaged nothing, but an earlier one may have.
             facts["undoing"] = [backup for backup in facts["undoing"] if backup["release"] != newest.number]
     return facts
 

@@ -5,7 +5,7 @@ previous release serves meanwhile. That is all that `apply` decides: the leader 
 any, and when the wait is over (`leader/volumes/release_backups.py`). The results become part of the release.
 
 If a required backup fails, the wait ends, but its services keep `awaits_backup`. The next deployment makes them wait
-for another attempt, unless it skips the backups.
+for another attempt, unless it skips the backups. A job that has failed without a backup waits likewise.
 """
 
 from __future__ import annotations
@@ -15,6 +15,8 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from ..services.outcomes import record_failure
+from ..services.running_jobs import runs_once
+from ..specs.backups import VolumeBackup
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.releases import ReleaseHistory, Subject, subject_of
@@ -42,32 +44,48 @@ def review_wait(
         # The deployment may also have returned to what still runs.
         unchanged = [service for service in services if service.awaits_backup and _has_started(tables, service)]
         _let_go(tables, change, subject, unchanged if command.backup_within_s else services)
-        if retried := [service for service in services if tables.releases.lacks_backup(service)]:
-            _retry(tables, change, subject, history, retried)
+        is_scaling = isinstance(command, c.PutService) and command.scales
+        if command.backup_within_s and not is_scaling:
+            _hold_retries(tables, change, subject, history, services)
     elif isinstance(command, c.Observe):
         deployed_at = history.last_change.index  # A host has found an image that this deployment asked for.
     else:
         return
     # A first release has none to return to.
     is_released = len(history.releases) > 1 and history.releases[-1].origin.index == deployed_at
-    if not (is_released and history.backup_within_s and _has_backups(tables, subject)):
+    if not (is_released and history.backup_within_s and _list_settings(tables, subject)):
         return
     if changed := [service for service in services if _has_new_version(tables, change, service)]:
         _hold(tables, change, subject, history, changed)
 
 
-def _retry(
+def _hold_retries(
     tables: ClusterTables, change: Change, subject: Subject, history: ReleaseHistory, services: list[Service]
 ) -> None:
-    """Make these services wait for new backups, because the earlier ones would lack the latest writes."""
-    if subject not in tables.releases.backup_waits:
-        tables.releases.store_wait(subject, BackupWait(release=history.releases[-1].number))
-    _hold(tables, change, subject, history, services)
+    """Hold back what a deployment tries again, until the release has its required backups."""
+    newest = history.releases[-1]
+    is_backed_up = bool(newest.backups) and all(backup.state == "made" for backup in newest.backups)
+    retried = [service for service in services if tables.releases.lacks_backup(service)]
+    is_required = any(settings.required_for_release for settings in _list_settings(tables, subject))
+    if is_required and not is_backed_up and len(history.releases) > 1:
+        retried += [service for service in services if _is_due_job(service) and not service.awaits_backup]
+    if not retried:
+        return
+    # After a failure, all backups are made again, because they would lack the latest writes. Complete ones stay,
+    # because a part of the release may have changed the data since.
+    if not is_backed_up and subject not in tables.releases.backup_waits:
+        tables.releases.store_wait(subject, BackupWait(release=newest.number))
+    _hold(tables, change, subject, history, retried)
 
 
-def _has_backups(tables: ClusterTables, subject: Subject) -> bool:
+def _is_due_job(service: Service) -> bool:
+    return runs_once(service) and not service.placed and service.done < service.replicas
+
+
+def _list_settings(tables: ClusterTables, subject: Subject) -> list[VolumeBackup]:
+    """List the settings of the volumes that are backed up before releases."""
     own = [service for service in tables.services.backed_up() if subject_of(service.stack, service.name) == subject]
-    return any(settings.before_release for service in own for settings in service.spec.backups)
+    return [settings for service in own for settings in service.spec.backups if settings.before_release]
 
 
 def _has_new_version(tables: ClusterTables, change: Change, service: Service) -> bool:

@@ -407,3 +407,42 @@ def test_a_required_backup_may_pause_for_longer_but_has_its_time_limit(shop: Sho
     shop.run(8)
     assert "paused-for-backup" in [problem["kind"] for problem in shop.ask(DescribeHealth())["problems"]]
     assert (shop.finish()["state"], shop.images()) == ("failed", OLD)
+
+
+@pytest.mark.slow
+def test_scaling_does_not_retry_a_release_that_lacks_its_backup(shop: Shop) -> None:
+    fail_backup(shop, **REQUIRED, web={"image": "web:2"})
+    shop.engine.volumes.repositories.problem = ""
+    shop.ask(ChangeService(service="shop_web", body={"replicas": 2}, is_patch=True))
+    shop.run(15)
+    assert (shop.images(), shop.backups()) == ([*OLD, "web:1"], [])
+
+
+@pytest.mark.slow
+def test_retrying_one_service_after_the_other_keeps_the_backup_from_before_the_migration(shop: Shop) -> None:
+    fail_backup(shop, **MIGRATION)
+    shop.engine.volumes.repositories.problem = ""
+    shop.ask(ChangeService(service="shop_migrate", body={"image": "migrate:2"}, is_patch=True))
+    shop.run(10)
+    [before_migration] = shop.backups()
+
+    verdict = shop.release(**MIGRATION)
+
+    assert (verdict["state"], verdict["backups"][0]["id"]) == ("succeeded", before_migration["id"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", [{"backup": {}}, {"within_s": 0}], ids=["not required", "skipped"])
+def test_a_migration_that_has_failed_without_a_backup_needs_one_to_run_again(shop: Shop, first: Any) -> None:
+    broken = REQUIRED | {"migrate": job("migrate:2", exit_code=1)}
+    shop.engine.volumes.repositories.problem = "connection refused"
+    shop.release(**broken | first)
+    for _ in range(2):
+        assert "waits for the backup before the release" in fail_backup(shop, **broken)["message"]
+    shop.engine.volumes.repositories.problem = ""
+    starts = len(shop.engine.starts)
+
+    for _ in range(2):
+        assert "exit code 1" in shop.release(**broken)["message"]
+
+    assert (len(shop.engine.starts), len(shop.backups())) == (starts + 2, 1)
