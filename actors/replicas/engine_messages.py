@@ -82,7 +82,7 @@ class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):
     """Why the node's own engine does not respond, after so long that its replicas should be replaced."""
     outage: EngineOutage | None = None
     with_volumes: tuple[tuple[tuple[str, int], tuple[str, ...]], ...] = ()
-    """The service and the version of each image that is known to declare volumes, with their paths."""
+    """The service and the version of each known image, with the paths of the volumes that it declares."""
     volumes: tuple[str, ...] | None = None
     """The names of all named volumes. None if they are not known yet."""
     jobs: tuple[VolumeJobStatus, ...] = ()

@@ -25,7 +25,7 @@ class EngineReplicas:
         self.node = ""
         self._requests: dict[Kind, RunReplicas] = {}
         self._reports: dict[Kind, ReplicaStates] = {}
-        self._numbers: dict[tuple[str, int], int] = {}
+        self._templates: dict[tuple[str, int], Template] = {}
         self._lookups: dict[tuple[str, int], Template] = {}
         self._tasks: dict[int, None] = {}
         self._impossible: tuple[int, ...] = ()
@@ -44,7 +44,7 @@ class EngineReplicas:
         self.node = assignments.node
         wanted, self._impossible = replicas_of(assignments, self.offer)
         self._tasks = dict.fromkeys([*(replica.key.task for replica in wanted), *self._impossible])
-        self._numbers = {(template.service, template.version): template.number for template in assignments.templates}
+        self._templates = {(template.service, template.version): template for template in assignments.templates}
         self._lookups = {(lookup.template.service, lookup.index): lookup.template for lookup in assignments.lookups}
         for kind in self.offer.kinds:
             self._requests[kind] = RunReplicas(
@@ -184,29 +184,30 @@ class EngineReplicas:
         pins = [
             Pin(
                 service=service,
-                number=self._numbers[service, version],
+                number=self._templates[service, version].number,
                 version=version,
                 image=image,
-                has_volumes=(service, version) in declared,
+                has_volumes=bool(declared.get((service, version))),
                 volume_paths=declared.get((service, version), ()),
             )
             for message in known
             for service, version, image in message.pins
-            if (service, version) in self._numbers
+            if (service, version) in self._templates
         ]
         pinned = [(pin.service, pin.version) for pin in pins]
-        # Older versions have pinned the images of these without looking for volumes.
+        # Lookups, rollbacks and older versions pin images without looking for volumes.
         pins += [
             Pin(
                 service=service,
-                number=self._numbers[service, version],
+                number=self._templates[service, version].number,
                 version=version,
                 image="",
-                has_volumes=True,
+                has_volumes=bool(paths),
                 volume_paths=paths,
             )
             for (service, version), paths in declared.items()
-            if (service, version) in self._numbers and (service, version) not in pinned
+            if (service, version) in self._templates and (service, version) not in pinned
+            if paths or self._templates[service, version].has_volumes
         ]
         pins += [
             _answer(self._lookups[answer.service, answer.index], answer)

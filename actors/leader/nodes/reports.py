@@ -7,6 +7,7 @@ import msgspec
 from ...messages import Report
 from ...state.machine import ClusterState
 from ...state.rules import Rules
+from ...state.tables.versions import pinned_image
 from ...state.values.commands import Observe, Pin
 from ...state.values.number_runs import REPORT, pack, unpack
 from ...state.values.task_states import TaskState
@@ -94,7 +95,7 @@ def news_in(report: Report, state: ClusterState, since: int) -> Observe | None:
 
 
 def _new_pins(pins: tuple[Pin, ...], state: ClusterState) -> tuple[Pin, ...]:
-    """Select the pins that the log needs. A pin without an image only says that the image has volumes."""
+    """Select the pins that the log needs. A pin without an image only says which volumes the image has."""
     if state.rules < Rules.BACKUPS_KNOW_THEIR_GAPS:
         pins = tuple([msgspec.structs.replace(pin, volume_paths=()) for pin in pins])
     if state.rules < Rules.VOLUMES_ARE_RECORDED:
@@ -106,7 +107,15 @@ def _has_new_volumes(pin: Pin, state: ClusterState) -> bool:
     record = state.service(pin.service)
     if record is None or pin.version != record.template:
         return False
-    return not record.has_volumes or any(path not in record.volume_paths for path in pin.volume_paths)
+    if pin.has_volumes and not record.has_volumes:
+        return True
+    if any(path not in record.volume_paths for path in pin.volume_paths):
+        return True
+    if state.rules < Rules.DROPPED_VOLUMES_ARE_RECORDED or len(pin.volume_paths) >= len(record.volume_paths):
+        return False
+    # Hosts can disagree, so only the volumes of an earlier image are dropped.
+    service = state.service_table().known(pin.service)
+    return service.image_with_volumes != pinned_image(service, service.template)
 
 
 def is_awaited(report: Report, state: ClusterState) -> bool:

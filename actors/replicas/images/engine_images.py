@@ -168,7 +168,7 @@ class EngineImages:
             )
 
     def with_volumes(self, cluster: str) -> tuple[tuple[tuple[str, int], tuple[str, ...]], ...]:
-        """List (service, version) of the replicas whose image declares volumes, each with their paths."""
+        """List (service, version) of the replicas whose image is known, each with the volumes that it declares."""
         return tuple([(key[1:], paths) for key, paths in self.sources.with_volumes.items() if key[0] == cluster])
 
     def _replicas(self) -> list[DesiredReplica]:

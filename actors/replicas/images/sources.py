@@ -111,7 +111,7 @@ class ImageSources:
         """Pass the result on, after finding out whether the image declares volumes."""
 
         def known(more: CallResult[tuple[str, ...]]) -> None:
-            if more.value:
+            if not more.problem:
                 self.with_volumes[replica.key.cluster, replica.service, replica.version] = more.value
             done(msgspec.structs.replace(result, problem=more.problem, reason=more.reason))
             self._refresh()

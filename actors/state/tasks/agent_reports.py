@@ -73,8 +73,6 @@ def _pin(tables: ClusterTables, change: Change, pin: Pin) -> bool:
         return False
     if (pin.version, pin.image) != service.kept_image:
         record_brought(service, service.template_at(pin.version).image, pin.image, tables.rules)
-    if tables.rules >= Rules.DROPPED_VOLUMES_ARE_RECORDED:
-        service.dropped_paths = tuple([path for path in service.volume_paths if path not in pin.volume_paths])
     _take_volumes(tables, service, pin)
     change.touch(tables.tasks.of_service(service.number).of_version(pin.version).node_numbers())
     change.emit("image-pinned", service=pin.service, version=pin.version, image=pin.image)
@@ -84,6 +82,8 @@ def _pin(tables: ClusterTables, change: Change, pin: Pin) -> bool:
 def _take_volumes(tables: ClusterTables, service: Service, pin: Pin) -> bool:
     """Record which volumes the image declares, and return whether that is new."""
     has_other_paths = service.volume_paths != pin.volume_paths
+    if (has_other_paths or pin.image) and tables.rules >= Rules.DROPPED_VOLUMES_ARE_RECORDED:
+        service.dropped_paths = tuple([path for path in service.volume_paths if path not in pin.volume_paths])
     if has_other_paths:
         service.volume_paths = pin.volume_paths
     return record_image_volumes(tables, service, has_volumes=pin.has_volumes) or has_other_paths

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 from protected_volumes import Protected
 
-from raftyard.actors.requests import ChangeStack, DescribePlan, RestoreVolume, UseVolume
+from raftyard.actors.requests import ChangeStack, DescribePlan, RestoreVolume, RollBackStack, UseVolume
+from raftyard.actors.runtimes.simulated.images import SimulatedRegistry
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 
 pytestmark = pytest.mark.slow
@@ -86,3 +87,25 @@ def test_the_status_names_the_mount_for_a_volume_that_a_new_image_does_not_decla
             yard.ask(ChangeStack(stack="shop", body={"services": {"db": {"image": image, "volumes": mounts}}}))
             yard.run(3)
             assert yard.problems() == problems
+
+
+@pytest.mark.parametrize("new_image", ["app", "other"])
+def test_a_dropped_volume_is_reported_whatever_the_name_of_the_image_and_until_a_rollback(new_image: str) -> None:
+    def deploy(image: str) -> None:
+        yard.ask(ChangeStack(stack="shop", body={"services": {"db": {"image": image}}}, pull=True))
+        yard.run(8)
+
+    with Protected() as yard:
+        registry = SimulatedRegistry()
+        first = registry.publish("app")
+        for engine in yard.engines.values():
+            engine.images.registry, engine.images.with_volumes = registry, (first,)
+        deploy("app")
+        registry.publish("app")
+        deploy(new_image)
+        [warning] = yard.problems()
+        assert "is left behind" in warning
+
+        yard.ask(RollBackStack(stack="shop"))
+        yard.run(8)
+        assert yard.problems() == []
