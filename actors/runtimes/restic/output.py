@@ -36,8 +36,8 @@ _LINE = re.compile(r"^(Fatal: |error: |rclone: |subprocess ssh: )+")
 _NOISE = re.compile(
     r"Is there a repository at|^the `unlock` command|^\s*$|^unlock|signal [\w /]{1,30} received|Permanently add"
 )
-_STACK_TRACE = re.compile(r"^goroutine \d{1,19} .*", re.MULTILINE | re.DOTALL)
-"""Matches the stack trace that follows the reason of a crash. A truncated file in the repository can cause one."""
+_STACK_TRACE = re.compile(r"^(goroutine \d{1,19} |\S{1,200}\n\t\S{1,200}\.go:\d).*", re.MULTILINE | re.DOTALL)
+"""Matches the stack trace that follows the reason of a crash. A lost or truncated file can cause one."""
 _UNOPENED = "unable to open config file: "
 _ABSENT = re.compile(
     r"stat .{1,4096}: (no such file or directory|not a directory)"  # a directory
@@ -55,6 +55,10 @@ revoked access key "does not exist" in its records."""
 _HARMLESS = re.compile("no such file or directory|storing the file again|the repository could be damaged")
 _NO_REPOSITORY, _SOME_UNREAD = 10, 3
 """The exit codes of restic. Versions before 0.17 do not have `_NO_REPOSITORY`."""
+
+
+class _Error(msgspec.Struct):
+    message: str
 
 
 class Stored(msgspec.Struct):
@@ -175,8 +179,17 @@ def has_read_everything(result: Result) -> bool:
     return result.code == 0 or (result.code == _SOME_UNREAD and are_harmless)
 
 
+def _unwrap_error(line: str) -> str:
+    """Return the text of an error, which restic 0.18 prints as JSON if its output is JSON."""
+    try:
+        return msgspec.json.decode(line, type=_Error).message
+    except msgspec.DecodeError:
+        return line
+
+
 def reason_of(errors: str, settings: VolumeBackup) -> str:
     """Extract the lines that say what is wrong, without credentials."""
+    errors = "\n".join(map(_unwrap_error, errors.splitlines()))
     errors = _STACK_TRACE.sub("", errors)
     lines = [_LINE.sub("", line).strip() for line in errors.splitlines() if not _NOISE.search(line)]
     text = "; ".join(dict.fromkeys([line for line in lines if line]))

@@ -131,6 +131,20 @@ def test_an_error_about_the_keys_directory_of_a_repository_is_shown_completely()
     assert output.reason_of(f"Fatal: {error}\n", settings) == error
 
 
+@pytest.mark.parametrize(
+    "form",
+    [
+        "%s\nmain.runPrune\n\tgithub.com/restic/restic/cmd_prune.go:35\nruntime.goexit\n\truntime/asm_amd64.s:1700\n",
+        '{"message_type":"exit_error","code":1,"message":"%s"}\n',
+    ],
+    ids=["stack trace", "JSON"],
+)
+def test_an_error_about_lost_data_is_shown_as_plain_text(form: str) -> None:
+    settings = VolumeBackup(volume="data", to="/srv", password="correct horse")
+    error = "id e4096f84 not found in repository"
+    assert output.reason_of(form % error, settings) == error
+
+
 def test_a_crash_is_shown_without_its_stack_trace() -> None:
     settings = VolumeBackup(volume="data", to="/srv", password="correct horse")
     error = "panic: runtime error: slice bounds out of range [16:5]"
