@@ -24,11 +24,13 @@ from errno import ENOENT
 from pathlib import Path
 from typing import NamedTuple
 
+from .large_files import LargeFiles
 from .receiver import NoRoom, Receiver
 from .records import SIZE, named, packed_attributes
 from .sender import Mark, Sender
 
 LISTING, _STATE = Path("listing"), Path("rounds")
+MAX_PROCESSES = 8
 _MIB = 1 << 20
 _MIN_SPARE, _SPARE_SHARE = 256 * _MIB, 0.05
 """The part of its disk that a copy leaves free, because services keep writing in the meantime."""
@@ -90,6 +92,7 @@ class CopySender(Sender):
         unchanged: dict[Version, int] | None,
     ) -> None:
         super().__init__(source, write)
+        self._large = LargeFiles(write, processes=min(len(os.sched_getaffinity(0)), MAX_PROCESSES))
         self._device, self._copy = os.stat(source).st_dev, os.stat(copy)
         self._unchanged = unchanged
         self._placeholders: dict[int, None] = {}

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.actors.programs.mirror.large_files import BLOCK, LARGE
+from raftyard.actors.programs.mirror.large_files import BLOCK, LARGE, MIN_SHARED, LargeFiles
 from raftyard.actors.programs.mirror.local_copy import read_listing
 from raftyard.actors.programs.mirror.receiver import NoRoom, Receiver
 from raftyard.actors.programs.mirror.records import SIZE
@@ -273,3 +273,35 @@ def test_the_change_times_of_a_released_backup_are_read(tmp_path, monkeypatch) -
     )
     monkeypatch.chdir(tmp_path)
     assert [*read_listing("/data")] == [(("./a/b", 3, 1_500_000_000), 2_000_000_007)]
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+@pytest.mark.parametrize("children_fail", [False, True])
+def test_several_processes_find_the_same_changes_as_one(tmp_path: Path, monkeypatch, children_fail: bool) -> None:
+    parent, read, own_reads = os.getpid(), os.preadv, []
+
+    def read_or_fail(*arguments) -> int:
+        if children_fail and os.getpid() != parent:
+            raise OSError
+        own_reads.append(arguments)
+        return read(*arguments)
+
+    def send_round(files: LargeFiles) -> None:
+        own_reads.clear()
+        files.begin()
+        files.send(table.fileno(), "table", found, is_there=True)
+
+    monkeypatch.setattr(os, "preadv", read_or_fail)
+    alone, together = bytearray(), bytearray()
+    one, several = LargeFiles(alone.extend), LargeFiles(together.extend, processes=3)
+    end = 3 * BLOCK + MIN_SHARED + LARGE + 5
+    with (tmp_path / "table").open("w+b", buffering=0) as table:
+        os.pwrite(table.fileno(), os.urandom(end - 3 * BLOCK), 3 * BLOCK)
+        for offset in (end, 4 * LARGE - 1, end + 2, end + LARGE, 0, 3 * BLOCK):
+            os.pwrite(table.fileno(), b"a row", offset)
+            found = os.fstat(table.fileno())
+            send_round(one)
+            send_round(several)
+            assert (bytes(together) == bytes(alone), several.digests) == (True, one.digests)
+    assert (len(own_reads) > MIN_SHARED // LARGE) == children_fail
