@@ -19,7 +19,7 @@ MAX_SAMPLES = 60
 
 
 class AccessLog:
-    """What the visitors of a site got, according to its output. Times are on the wall clock, like those of lines."""
+    """What the visitors of a site got, according to its output. All times are on the wall clock."""
 
     def __init__(self, logs: Logs, site: str) -> None:
         self._logs = logs
