@@ -86,6 +86,7 @@ class Stores:
 
 
 class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
     lock, stores = Lock(), None
 
     def do_GET(self):
@@ -106,6 +107,7 @@ class Handler(BaseHTTPRequestHandler):
             except (OSError, pymysql.Error, redis.RedisError, sqlite3.Error) as error:
                 status, body, Handler.stores = 500, repr(error), None
         self.send_response(status)
+        self.send_header("Content-Length", str(len(body.encode())))
         self.end_headers()
         self.wfile.write(body.encode())
 
