@@ -663,7 +663,7 @@ KINDS: Mapping[str, Kind] = {
     "backup-cleanup-failed": Kind(
         severity="warning",
         sentence="{volume} was backed up, but its old backups could not be deleted.",
-        reason="{reason} If the repository is append-only, remove `keep`.",
+        reason="{reason}",
         command="raftyard volume backups {volume}",
     ),
     "cluster-backup-failed": Kind(

@@ -83,6 +83,26 @@ def test_data_that_the_repository_has_lost_is_uploaded_again(volume: Volume, los
     assert volume.read_backup(made.id) == describe_tree(volume.data)
 
 
+@pytest.mark.parametrize("lost", ["+50k", "+0"], ids=["a file", "everything"])
+def test_a_damaged_backup_is_named_as_the_reason_why_no_space_is_freed(volume: Volume, lost: str) -> None:
+    volume.run("backup")
+    (volume.data / "photo").write_bytes(os.urandom(100_000))
+    earlier = {backup.id for backup in volume.run("backup")}
+    subprocess.run(["find", volume.to / "data", "-type", "f", "-size", lost, "-delete"], check=True)
+    shutil.rmtree(volume.folder / "cache")
+    (volume.data / "photo").unlink()
+    control = BackupControl()
+
+    listed = {backup.id for backup in volume.run("backup", keep=Keep(last=2), control=control)}
+
+    assert "`restic forget`" in control.cleanup_problem
+    assert "append-only" not in control.cleanup_problem
+    restic(volume.to, "forget", *(earlier & listed))
+    control = BackupControl()
+    volume.run("backup", keep=Keep(last=1), control=control)
+    assert not control.cleanup_problem
+
+
 def test_the_lock_of_a_machine_with_the_same_name_stays_until_it_is_stale(volume: Volume, monkeypatch) -> None:
     """Its process does not exist here, so `restic unlock` would remove it."""
     command = [RESTIC, "--repo", volume.to, "backup", "--stdin"]
@@ -279,7 +299,7 @@ def test_a_stored_backup_counts_although_nothing_can_be_deleted(volume: Volume, 
     volume.run("backup")
     volume.instead("forget*", f"echo 403 Forbidden >&2; exit {code}")
     assert len(volume.run("backup", keep=Keep(last=1), control=control)) == 3
-    assert control.cleanup_problem == "403 Forbidden"
+    assert control.cleanup_problem == "403 Forbidden. If the repository is append-only, remove `keep`"
 
 
 @pytest.fixture

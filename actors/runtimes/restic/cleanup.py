@@ -15,6 +15,10 @@ from .repository import Repository
 
 MAX_FORGOTTEN = 2_000
 """The number of snapshots that are deleted at once. The next backup deletes more."""
+_DAMAGED_BACKUP = (
+    "restic frees no space while an earlier backup needs data that the repository has lost. Once you can do without "
+    "the backups from before that loss, delete them with `restic forget`"
+)
 T = TypeVar("T")
 
 
@@ -32,10 +36,16 @@ def apply_retention(repository: Repository, min_expired: int = 1) -> tuple[Snaps
         except EngineConflict:
             pass  # Another program is using the repository, so this is left to the next backup.
         except EngineRefused as error:
-            control.cleanup_problem = "" if control.is_cancelled else str(error)
+            control.cleanup_problem = "" if control.is_cancelled else _explain_failure(str(error))
         with suppress(EngineRefused):  # Some may be gone nevertheless.
             listing = repository.snapshots()
     return tuple(stored.as_backup() for stored in listing.backups)
+
+
+def _explain_failure(reason: str) -> str:
+    if output.names_missing_data(reason):
+        return _DAMAGED_BACKUP
+    return f"{reason.rstrip('.')}. If the repository is append-only, remove `keep`"
 
 
 def with_room(repository: Repository, upload: Callable[[], T]) -> T:

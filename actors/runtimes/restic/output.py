@@ -32,6 +32,7 @@ _FULL = re.compile(r"no space left|quota|insufficient storage|SSH_FX_FAILURE", r
 _LOCAL_FILE = re.compile(r"restic-temp-pack|open cache|/[0-9a-f]{64}/(data|index|snapshots)\b")
 """Matches errors about restic's temporary files, and its cache."""
 _DAMAGED_PACK = re.compile(r"pack [0-9a-f]{8,64}: (does not exist|unexpected file size)")
+_MISSING_DATA = re.compile(r"<(data|tree)/[0-9a-f]{8}>|not found in (the index|repository)")
 _LINE = re.compile(r"^(Fatal: |error: |rclone: |subprocess ssh: )+")
 _NOISE = re.compile(
     r"Is there a repository at|^the `unlock` command|^\s*$|^unlock|signal [\w /]{1,30} received|Permanently add"
@@ -155,6 +156,11 @@ def is_local_disk_full(errors: str) -> bool:
 def names_damaged_pack(report: str) -> bool:
     """Check whether `restic check` has found that a file of the repository is missing or truncated."""
     return bool(_DAMAGED_PACK.search(report))
+
+
+def names_missing_data(reason: str) -> bool:
+    """Check whether `restic prune` has failed because a snapshot needs data that the index lacks."""
+    return bool(_MISSING_DATA.search(reason))
 
 
 def count_unmodified(result: Result) -> int | None:
