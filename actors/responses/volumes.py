@@ -185,7 +185,7 @@ class VolumeBackups(TypedDict):
     to_restore: NotRequired[str]
     """The backup that a restore selects if it names none."""
     other_choice: NotRequired[str]
-    """Another backup that users may prefer: a newer one that is empty or incomplete, or an older, complete one."""
+    """Another backup that users may prefer: a newer one that was skipped, or an older, complete one."""
     waits_for: NotRequired[str]
     """The volume whose job is using the repository."""
     stuck: NotRequired[str]

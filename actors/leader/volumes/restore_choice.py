@@ -17,7 +17,7 @@ MAX_MANUAL_AGE_MS = 48 * 3_600_000
 class RestoreChoice(NamedTuple):
     """The backup to restore.
 
-    `other` is the backup that a user may prefer: a newer one that lacks files, or an older one that is complete."""
+    `other` is the backup that a user may prefer: a newer one that was skipped, or an older one that is complete."""
 
     backup: Snapshot | None = None
     other: Snapshot | None = None
@@ -28,10 +28,13 @@ class RestoreChoice(NamedTuple):
 
 
 def choose_backup(record: BackupRecord, settings: VolumeBackup, wall_ms: int) -> RestoreChoice:
-    """Choose the newest backup with files. If that is incomplete, prefer a complete one that is not overdue."""
+    """Choose the newest backup with files. If that is incomplete, prefer a complete one that is not overdue. A restore
+    that has gone back has given up the newer ones."""
     filled = [backup for backup in record.snapshots or () if not backup.is_replaced and backup.history != EMPTY]
     if not filled:
         return RestoreChoice(record.newest)
+    if (restored := _find_returned_to(record)) and restored != filled[-1]:
+        return RestoreChoice(restored, filled[-1])
     complete = next((backup for backup in reversed(filled) if not backup.lacks), None)
     if complete is None or complete == filled[-1]:
         skipped = None if record.newest == filled[-1] else record.newest
@@ -39,6 +42,13 @@ def choose_backup(record: BackupRecord, settings: VolumeBackup, wall_ms: int) ->
     if _is_too_old(complete, filled, settings, wall_ms):
         return RestoreChoice(filled[-1], complete)
     return RestoreChoice(complete, filled[-1])
+
+
+def _find_returned_to(record: BackupRecord) -> Snapshot | None:
+    """Find the earlier backup with files that was restored last, unless another has been made since."""
+    if not record.has_gone_back or record.restored is None or record.restored.history == EMPTY:
+        return None
+    return next((backup for backup in record.snapshots or () if backup.id == record.restored.id), None)
 
 
 def _is_too_old(backup: Snapshot, backups: Sequence[Snapshot], settings: VolumeBackup, wall_ms: int) -> bool:

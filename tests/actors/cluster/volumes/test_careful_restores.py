@@ -66,6 +66,16 @@ def test_after_going_back_the_latest_backup_is_the_restored_data_and_none_is_del
     assert list_ids(yard) == [newest, extra, damaged]
 
 
+def test_until_that_backup_exists_the_restored_one_takes_its_place(yard: Protected) -> None:
+    good, damaged = yard.back_up()["id"], yard.back_up()["id"]
+    yard.repositories.takes_s["backup"] = 1_000
+    shown = restore(yard, good)
+    assert (shown["to_restore"], shown["other_choice"]) == (good, damaged)
+
+    assert restore(yard)["restored_from"] == good
+    assert restore(yard, damaged)["to_restore"] == damaged
+
+
 def test_restoring_the_latest_backup_makes_no_other(yard: Protected) -> None:
     id = yard.back_up()["id"]
     restore(yard)
