@@ -17,6 +17,8 @@ from ..output.printing import Answer
 from ..output.tables import HOSTS, pool_copies
 from .nodes import node
 
+_AFTER_LEAVING = "stop this server, and delete its data directory"
+
 
 @click.group("host", cls=Commands)
 def host() -> None:
@@ -72,9 +74,12 @@ def leave(client: Client, accept_loss: bool) -> None:
     """Remove this host from its cluster. Its replicas start on other hosts. Stop its server afterwards."""
     hosts = client.ask("GET", "hosts")["results"]
     here = next((host["id"] for host in hosts if host["is_here"]), None)
-    if here is None or len(hosts) == 1:
+    if hosts and here is None:  # An earlier attempt was completed after it had stopped waiting.
+        click.echo(f"this host has been removed; {_AFTER_LEAVING}")
+    elif here is None or len(hosts) == 1:
         raise Failed("this server is the only one of its cluster; stop it instead")
-    click.echo(_remove_host(client, here, accept_loss, is_leaving=True))
+    else:
+        click.echo(_remove_host(client, here, accept_loss, is_leaving=True))
 
 
 def _remove_host(client: Client, name: str, accept_loss: bool, *, is_leaving: bool = False) -> str:
@@ -86,7 +91,7 @@ def _remove_host(client: Client, name: str, accept_loss: bool, *, is_leaving: bo
     reason = f": {done['reason']}" if "reason" in done else ""
     pending = f"{name} is being removed{reason}"
     if done["status"] == "ok":
-        advice = "; stop this server, and delete its data directory" if is_leaving else ""
+        advice = f"; {_AFTER_LEAVING}" if is_leaving else ""
         outcome = f"{name} removed{advice}"
     elif is_leaving:
         # A script would stop the server next, although the majority may still need its vote.

@@ -110,7 +110,8 @@ class MajorityChecks(Part):
             why += f", because {' and '.join(absent)} {'does' if len(absent) == 1 else 'do'} not answer"
         if parent is not None:
             drain = command_line("node", "drain", *_list_outermost(nodes, cluster), "--wait", cluster=_top(cluster))
-            return Conflict(why, hint=f"move its nodes away first: {drain}")
+            bring_back = f"bring {absent[0]} back, or " if absent else ""
+            return Conflict(why, hint=f"{bring_back}move its nodes away first: {drain}")
         if not absent:
             return Conflict(why, hint="first add a node that can vote, or start one that is down")
         if cluster == "0" and self._directory.hosts.others:

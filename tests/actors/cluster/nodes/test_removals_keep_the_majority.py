@@ -145,6 +145,7 @@ def test_a_node_is_not_removed_from_under_a_nested_cluster_that_needs_it() -> No
         yard.cut(*yard.around(f"{lost}.1", "0.inner"), cluster="0.inner")
         with pytest.raises(Conflict, match="cluster 0.inner would have no majority") as refused:
             remove(yard, needed)
+        assert refused.value.hint.startswith(f"bring {lost}.1 back, or move")
         assert refused.value.hint.endswith(f"raftyard node drain {needed} --wait")
         yard.ask(UpdateNodeRequest(node=needed, body={"availability": "drain"}))
         yard.until(lambda: not any(name.startswith(needed) for name in yard.names("0.inner")), within_s=60)
