@@ -584,7 +584,9 @@ class Connection:
         """Count an answer for its replica and, on the host where the client has arrived, for its port and its path."""
         client, replica, now = self.client, self.replica, self.shared.loop.now
         took_s = now - client.heard_at
-        replica.traffic.count_for_replica(replica.address, client.request, head, took_s)
+        versions = client.versions
+        if versions is None or not versions.are_several or versions.weigh_answer(replica, client.request, head):
+            replica.traffic.count_for_replica(replica.address, client.request, head, took_s)
         if not client.is_forwarded:
             replica.traffic.answered(head, took_s)
             replica.traffic.paths.record(hash_path(client.request), head[STATUS], took_s, replica.versions, now)

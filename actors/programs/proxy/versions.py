@@ -3,6 +3,7 @@ reasons.
 
 - On a quiet site, all requests share one connection, so a canary would get none. The versions therefore take turns.
 - The names of assets often have a hash, so a page may need one that only the other version has. That version is asked.
+- A canary whose pages fail still serves the assets of the other version's pages. These do not count in its favour.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import os
 import re
 from typing import Generic, Protocol, TypeVar
 
-from .http_answers import END_OF_HEADERS
+from .http_answers import CLASS, END_OF_HEADERS
 from .loop import Loop
 
 Versions = frozenset[tuple[int, int]]
@@ -34,6 +35,7 @@ def is_missing_asset(question: bytes, answer: bytearray, size: int) -> bool:
 class _Candidate(Protocol):
     """The part of a replica (`next_replica.py`) that matters here."""
 
+    address: tuple[str, int]
     versions: Versions
     avoid_until: float
 
@@ -59,6 +61,8 @@ class VersionChoice(Generic[Replica]):
         """The versions that have not had their turn in this round. The last one is next."""
         self._next_turn_at = 0.0
         self._choices = 0
+        self._judged_by_assets: set[tuple[str, int]] = set()
+        """The replicas that have answered their last page well, or have failed to serve an asset since."""
 
     def set_replicas(self, answering: list[Replica], preferred: list[Replica]) -> None:
         """Learn which replicas answer, and which of these get new clients. A new version has the next turn."""
@@ -70,6 +74,20 @@ class VersionChoice(Generic[Replica]):
         self._round = [versions for versions in self._round if versions in self._preferred]
         self._round += [versions for versions in self._preferred if versions not in before]
         self.are_several = len({version for replica in answering for version in replica.versions}) > 1
+        if not self.are_several:
+            self._judged_by_assets.clear()
+
+    def weigh_answer(self, replica: Replica, request: bytes | bytearray, head: bytes | bytearray) -> bool:
+        """Record an answer while several versions serve, and return whether it counts for its replica."""
+        is_asset = _ASSET.match(request) is not None
+        is_error = head.startswith(b"5", CLASS)
+        if is_asset and not is_error:
+            return replica.address in self._judged_by_assets
+        if is_error and not is_asset:
+            self._judged_by_assets.discard(replica.address)
+        else:
+            self._judged_by_assets.add(replica.address)
+        return True
 
     def is_turn_due(self) -> bool:
         """Check whether the next request should go to the version whose turn it is."""

@@ -15,9 +15,11 @@ from raftyard.actors.programs.proxy.agreed import DOMAIN_SOURCE
 class BuiltSite(ThreadingHTTPServer):
     """Each answer has the `build` as its body. A single-page application answers unknown paths with its page."""
 
-    def __init__(self, build: int, *, is_single_page: bool = False) -> None:
+    def __init__(self, build: int, *, is_single_page: bool = False, failing: tuple[str, ...] = ()) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
         self.build, self.is_single_page = build, is_single_page
+        self.failing = failing
+        """The paths that get status 500."""
         self.backend = Backend(host="127.0.0.1", port=self.server_address[1])
         self.paths: list[str] = []
         Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
@@ -35,7 +37,8 @@ class _Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.server.paths.append(self.path)
         is_script = self.path.startswith(f"/{self.server.build}.js")
-        self.send_response(200 if is_script or self.path == "/" or self.server.is_single_page else 404)
+        status = 200 if is_script or self.path == "/" or self.server.is_single_page else 404
+        self.send_response(500 if self.path in self.server.failing else status)
         self.send_header("Content-Type", "text/javascript" if is_script else "text/html")
         self.send_header("Content-Length", "1")
         self.end_headers()
