@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from restic_case import RESTIC, restic
 from restic_volume import ACL, Volume, describe_tree
+from waiting import until
 
 from raftyard.actors.runtimes.interface import BackupControl, EngineRefused
 from raftyard.actors.runtimes.processes.volume_backups import VolumeBackups
@@ -112,12 +113,22 @@ def test_unchanged_files_are_neither_copied_nor_read(volume: Volume) -> None:
 
 
 @pytest.mark.parametrize("may_copy", [True, False])
-def test_a_change_that_keeps_the_size_and_the_time_is_backed_up(volume: Volume, may_copy: bool) -> None:
-    for name in ("blue", "gray"):
-        (volume.data / name).mkdir()
-        (volume.data / name / "version").write_text(name)
-        os.utime(volume.data / name / "version", (0, 0))
-        volume.settle()
+def test_a_change_that_keeps_the_size_and_all_times_is_backed_up(volume: Volume, may_copy: bool) -> None:
+    files = [volume.data / name / "version" for name in ("blue", "gray")]
+
+    def write_within_one_tick() -> bool:
+        for file in files:
+            shutil.rmtree(file.parent, ignore_errors=True)
+            file.parent.mkdir()
+        for file in files:
+            # Python's own `open` asks for the file's times, after which Linux 6.13 makes them unique.
+            descriptor = os.open(file, os.O_CREAT | os.O_WRONLY)
+            os.write(descriptor, file.parent.name.encode())
+            os.close(descriptor)
+        return len({(file.stat().st_mtime_ns, file.stat().st_ctime_ns) for file in files}) == 1
+
+    until(write_within_one_tick)
+    volume.settle()
     volume.run("backup", pause=True)
     for old, new in (("blue", "old"), ("gray", "blue")):
         (volume.data / old).rename(volume.data / new)

@@ -4,8 +4,8 @@
 for the last backup, and what the steps leave for each other. They all need the same PYTHONHASHSEED.
 
 A file that the last backup already has is not copied. It gets a placeholder: a file with the same size and attributes,
-but no data. To recognise such files, a backup needs their change times, which a copy cannot have. It therefore stores
-them as access times.
+but no data. To recognise such files, a backup needs their change times and inodes, which a copy cannot have. It therefore
+stores a stamp of both as the access time.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class Version(NamedTuple):
 
 
 def read_listing(root: str) -> Iterator[tuple[Version, int]]:
-    """Yield the files of the last backup, each with the change time that it had in the volume."""
+    """Yield the files of the last backup, each with its stamp, or its change time if that backup had no copy."""
     with LISTING.open(encoding="utf-8") as lines:
         time_key = "ctime"
         for node in map(json.loads, lines):
@@ -70,13 +70,19 @@ def _parse_ns(time: str) -> int:
     return _parse_ns(time.replace(fraction[0], "")) + int(fraction[1].ljust(9, "0"))
 
 
+def _make_stamp(found: os.stat_result) -> int:
+    """Return a time shortly before a file's change time, which depends on its inode. Times alone would not notice
+    that a directory has been swapped with one that was written at the same moment."""
+    return found.st_ctime_ns - 2 * (1 + found.st_ino % 2**30)
+
+
 def has_hidden_changes(root: str) -> bool:
     """Check whether a file has changed since the last backup, although its size and modification time have not."""
-    for version, changed_ns in read_listing(root):
+    for version, stamp_ns in read_listing(root):
         with suppress(FileNotFoundError, NotADirectoryError):
             found = os.lstat(os.path.join(root, version.path))
             looks_same = (found.st_size, found.st_mtime_ns) == (version.size, version.mtime_ns)
-            if looks_same and found.st_ctime_ns not in (changed_ns, changed_ns + 1):
+            if looks_same and _make_stamp(found) not in (stamp_ns, stamp_ns + 1):
                 return True
     return False
 
@@ -118,7 +124,7 @@ class CopySender(Sender):
         is_file = stat.S_ISREG(found.st_mode)
         if is_file and self._unchanged is not None:
             version = Version(f"{path}/{entry.name}", found.st_size, found.st_mtime_ns)
-            if self._unchanged.get(version) != found.st_ctime_ns:
+            if self._unchanged.get(version) not in (_make_stamp(found), found.st_ctime_ns):
                 self.missing_bytes += found.st_blocks * 512 // max(found.st_nlink, 1)
                 raise OSError(ENOENT, "it follows in the next round")
         mark = super()._entry(folder, path, entry, before)
@@ -133,7 +139,7 @@ class CopySender(Sender):
 
     def _send_file(self, file: int, name: str, found: os.stat_result, *, is_there: bool) -> None:
         # A file that may change again unnoticed gets a time that is slightly off, so the next backup reads it.
-        stamp_ns = found.st_ctime_ns if self._has_settled(found) else found.st_ctime_ns - 1
+        stamp_ns = _make_stamp(found) if self._has_settled(found) else _make_stamp(found) - 1
         found = os.stat_result(found, {"st_atime_ns": stamp_ns, "st_mtime_ns": found.st_mtime_ns})
         if self._unchanged is not None:
             self._placeholders[found.st_ino] = None

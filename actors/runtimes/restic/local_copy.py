@@ -23,7 +23,7 @@ from .confirmation import void_snapshot
 from .repository import Repository
 
 COPIED = "copied"
-"""The tag of backups that were made from a copy. They have its inodes, and change times in place of access times."""
+"""The tag of backups that were made from a copy. They have its inodes, and roughly the change times as access times."""
 MAX_EARLY_ROUNDS = 3
 SHORT_ROUND_S = 1.0
 """After a round of at most this length, another one would not shorten the pause."""
