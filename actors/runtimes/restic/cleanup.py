@@ -16,8 +16,8 @@ from .repository import Repository
 MAX_FORGOTTEN = 2_000
 """The number of snapshots that are deleted at once. The next backup deletes more."""
 _DAMAGED_BACKUP = (
-    "restic frees no space while an earlier backup needs data that the repository has lost. Once you can do without "
-    "the backups from before that loss, delete them with `restic forget`"
+    "restic frees no space while an earlier backup needs data that the repository has lost. If `restic rebuild-index` "
+    "does not help, and you can do without the backups from before that loss, delete them with `restic forget`"
 )
 T = TypeVar("T")
 
