@@ -98,15 +98,15 @@ def _digest_tree(root: Path) -> Digests | None:
     Raises OSError."""
     if not root.exists():
         return {_make_digest(os.fsencode(root.name), b""): 0}  # It is created as an empty directory.
-    paths, listings = [os.path.realpath(root)], {}
+    paths, listings, statuses = [os.path.realpath(root)], {}, {}
     for path in paths:
-        if os.path.isdir(path) and not os.path.islink(path):
+        statuses[path] = os.lstat(path)
+        if stat.S_ISDIR(statuses[path].st_mode):
             with os.scandir(path) as entries:
                 listings[path] = sorted([entry.name for entry in islice(entries, MAX_INPUTS)])
             paths += [os.path.join(path, name) for name in listings[path]]
             if len(paths) > MAX_INPUTS:
                 return None
-    statuses = {path: os.lstat(path) for path in paths}
     if sum(status.st_size for path, status in statuses.items() if path not in listings) > MAX_BYTES:
         return None
     digests: Digests = {}
