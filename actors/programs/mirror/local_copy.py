@@ -4,8 +4,8 @@
 for the last backup, and what the steps leave for each other. They all need the same PYTHONHASHSEED.
 
 A file that the last backup already has is not copied. It gets a placeholder: a file with the same size and attributes,
-but no data. To recognise such files, a backup needs their change times and inodes, which a copy cannot have. It therefore
-stores a stamp of both as the access time.
+but no data. To recognise such files, a backup needs their change times and inodes, which a copy cannot have. It
+therefore stores a stamp of both as the access time.
 """
 
 from __future__ import annotations
