@@ -40,7 +40,7 @@ def ours(published: tuple[int, int], *, has_log: bool = True) -> Iterator[Server
     """HAProxy as Raftyard runs it, in front of a published port, whose proxy is the second number."""
     port, proxy = published
     http_port, https_port = free_ports(2)
-    with TemporaryDirectory() as data:
+    with TemporaryDirectory(ignore_cleanup_errors=True) as data:  # The request log's process writes once more.
         server = HAProxy(Path(data), WebAddresses(http_port=http_port, https_port=https_port, has_request_log=has_log))
         try:
             route = Route(domain=DOMAIN, path="", host="127.0.0.1", port=port, owner="0/shop/shop_web")
