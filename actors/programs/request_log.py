@@ -16,7 +16,6 @@ Fields consist of printable ASCII without spaces. Other bytes are percent-encode
 from __future__ import annotations
 
 import os
-import re
 import struct
 import time
 from binascii import unhexlify
@@ -46,7 +45,8 @@ PERIODS = ((60, 0, 16), (300, 16, 289))
 _BATCH_S = 0.1
 _DAY_S = 86_400
 _CLOCK_STEP_US = 60_000_000
-_UNPRINTABLE = re.compile(rb"[^!-~]")
+_PRINTABLE = bytes(range(ord("!"), ord("~") + 1))
+"""Not a regular expression, because `re` would add an eighth to the memory of this process."""
 _LEFT = (b"CC", b"CH", b"CQ")
 """HAProxy's states for a visitor who has left before the answer began."""
 _BROKEN_OFF = (b"SD", b"sD", b"SL")
@@ -212,8 +212,8 @@ def _as_text(field: bytes) -> bytes:
     if field == b"-":
         return field
     text = unhexlify(field)
-    if _UNPRINTABLE.search(text):
-        return _UNPRINTABLE.sub(lambda found: b"%%%02X" % found[0][0], text)
+    if text.translate(None, _PRINTABLE):
+        return b"".join((b"%c" if byte in _PRINTABLE else b"%%%02X") % byte for byte in text)
     return text or b"-"
 
 
