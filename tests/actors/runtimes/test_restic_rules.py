@@ -100,6 +100,14 @@ def test_the_tags_of_a_repository_say_which_snapshots_are_backups() -> None:
     assert [one.id[:2] for one in listing.worthless] == ["1b", "2c", "3d"]
 
 
+def test_the_tags_of_a_backup_say_how_and_why_it_was_made() -> None:
+    """This is a stored format."""
+    tags = ["raftyard", "no-copy=no%20room%2C%20sorry", "repaired", "after-restore"]
+    [stored] = output.read_snapshots(json.dumps([{"id": "0a" * 32, "time": NOW.isoformat(), "tags": tags}])).backups
+    backup = stored.as_backup()
+    assert (backup.no_copy_reason, backup.follows_repair, backup.follows_restore) == ("no room, sorry", True, True)
+
+
 def test_a_directory_is_found_by_its_path_and_by_its_place_in_the_project() -> None:
     """This is a stored format."""
     stored = {

@@ -24,3 +24,8 @@ def test_a_snapshot_has_what_may_run_and_what_has_failed():
 def test_a_plan_in_the_log_admits_a_version():
     [part] = c.decode(b64decode("lKtwbGFjZS10YXNrcwEBkZGXq3Nob3BfcmVwb3J0xADEAMQAxACgAg==")).plan.services
     assert (part.service, part.admits) == ("shop_report", 2)
+
+
+def test_a_deployment_in_the_log_chooses_what_runs():
+    put = c.decode(b64decode("3AAYqXB1dC1zdGFja6RzaG9wkMDDw5DCkACggJDAgKDAkJCAkJGiZGLDgadtaWdyYXRlpDEgYWI="))
+    assert (put.keeps_stops, put.needed_only, put.job_inputs) == (True, ("db",), {"migrate": "1 ab"})
