@@ -21,7 +21,7 @@ from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(1800)]
 
-RELEASED = "bc26800f"
+RELEASED = "37c9eef7"
 PATIENCE_S = 120.0
 NAME = "server1"
 CLONE = "/home/root/raftyard"

@@ -67,7 +67,7 @@ def list_containers(project):
 
 @pytest.mark.parametrize(
     ("release", "dockers_port"),
-    [("0b5d9326", ""), ("c2c041f7", f"80/tcp -> 127.0.0.1:{PORT}"), ("bc26800f", f"80/tcp -> 127.0.0.1:{PORT}")],
+    [("0b5d9326", ""), *((release, f"80/tcp -> 127.0.0.1:{PORT}") for release in ("c2c041f7", "bc26800f", "37c9eef7"))],
 )
 def test_a_released_takeover_survives_the_upgrade_and_can_get_dockers_ports_back(tmp_path, release, dockers_port):
     settings = {"DOCKER_HOST": engine_socket("docker"), "PORT": str(free_base()), "NODES": "1", "RUNTIME": "container"}
