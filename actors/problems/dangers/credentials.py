@@ -47,8 +47,8 @@ def compare_credentials(sides: Sides, old: Former, successor: str) -> Iterator[D
     older = [key for key in changed if key not in removed]
     if rotated := [key for key in older if _is_rotated_password(sides, old, key)]:
         sentence = (
-            f"The database {successor} returns to an earlier password, although a release has worked with the newer "
-            f"one. Its data is not rolled back, so clients may be unable to log in: {_name_places(rotated)}."
+            f"The database {successor} returns to an earlier password: {_name_places(rotated)}. Its data is not rolled "
+            "back, so if you have also changed the password inside the database, its clients cannot log in."
         )
         yield old.danger("older-password", sentence)
     if older := [key for key in older if key not in rotated]:
@@ -70,8 +70,10 @@ def _is_rotated_password(sides: Sides, old: Former, key: tuple[str, ...]) -> boo
     """Check whether this is a database's own password, and a release has worked with its present value."""
     if not (old.spec.standbys or is_database_server(old.spec)) or not _is_own_password(old.spec, key):
         return False
+    # A deployment that undoes itself has seen a failure, even if the log has none, such as a site that cannot log in.
+    proven = sides.past.list_proven(old.name, with_newest=sides.proposal.action != "undo")
     present = _list_credentials(old.spec).get(key)
-    return any(_list_credentials(version.spec).get(key) == present for version in sides.past.list_proven(old.name))
+    return any(_list_credentials(version.spec).get(key) == present for version in proven)
 
 
 def _is_own_password(database: ServiceSpec, key: tuple[str, ...]) -> bool:

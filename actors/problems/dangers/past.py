@@ -41,12 +41,13 @@ class Past:
         """List the versions of a service that have started, oldest first."""
         return [version for version in self.list_versions(name) if self._has_started(name, version)]
 
-    def list_proven(self, name: str) -> list[Version]:
+    def list_proven(self, name: str, *, with_newest: bool) -> list[Version]:
         """List the versions of a service that were part of a release that worked."""
         timeline = self._timeline
         if timeline is None:
             return []
-        worked = [release for release in timeline.releases if timeline.judge_release(release) == "worked"]
+        releases = timeline.releases if with_newest else timeline.releases[:-1]
+        worked = [release for release in releases if timeline.judge_release(release) == "worked"]
         versions = [timeline.versions_in(release).get(name) for release in worked]
         return [version for version in versions if version is not None]
 

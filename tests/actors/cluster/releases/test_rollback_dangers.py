@@ -126,6 +126,13 @@ def test_a_deployment_that_undoes_itself_only_stops_for_real_dangers(sim, before
     assert kinds_of(sim.ask(r.DescribeStackRollback(stack="shop", undo=failed["log_index"]), "plan")) == kinds
 
 
+def test_a_deployment_that_undoes_itself_has_not_proven_its_password_although_all_replicas_run(sim):
+    """Its site cannot log in, and answers with errors. Only the deployment knows that."""
+    failed = deploy(sim, db(**PASSWORD), db(**ROTATED))
+    plan = sim.ask(r.DescribeStackRollback(stack="shop", undo=failed["log_index"]), "plan")
+    assert kinds_of(plan) == "older-credential"
+
+
 def test_services_with_the_same_danger_get_one_warning(sim):
     deploy(sim, *[{name: {"image": "shop", **keys} for name in "abcde"} for keys in (PASSWORD, ROTATED)])
     [danger] = sim.ask(r.DescribeStackRollback(stack="shop"), "plan")["dangers"]
