@@ -176,6 +176,15 @@ def judge_dependency(
     return judgement
 
 
+def drop_errors_while_waiting(old: Sequence[Sample], new: Sequence[Sample], *, release_age_s: float) -> list[Sample]:
+    """Drop the errors that the old version had between the deployment and the first request of the new one. The release
+    itself has caused them, for example by restarting the database, so they excuse nothing."""
+    if not any(sample.age_s >= release_age_s for sample in old):
+        return list(old)  # It may have failed before the release, too.
+    first_s = max([sample.age_s for sample in new], default=0.0)
+    return [sample for sample in old if not (sample.errors and first_s < sample.age_s < release_age_s)]
+
+
 def drop_present_outage(samples: Sequence[Sample]) -> list[Sample]:
     """Drop the latest samples as far as they have no good answer, and the one in which that outage began."""
     earlier = [*dropwhile(lambda sample: not sample.good, sorted(samples))]

@@ -13,6 +13,7 @@ from ...rollouts.request_failures import (
     Judgement,
     Sample,
     advise_on_failures,
+    drop_errors_while_waiting,
     drop_present_outage,
     judge_dependency,
     judge_release,
@@ -140,7 +141,9 @@ class ReleaseChecks(Part):
         new, old = [samples.of_version[version] for version in _name_versions(release)]
         if "site" in release:
             return self._judge_behind_site(release, new)
-        return judge_release([sample for sample in new if sample.age_s < release["age_s"]], old)
+        new = [sample for sample in new if sample.age_s < release["age_s"]]
+        age_s = self._door.context.now() - self._first_seen[release["service"], release["new"]]
+        return judge_release(new, drop_errors_while_waiting(old, new, release_age_s=age_s))
 
     def _judge_behind_site(self, release: Release, samples: list[Sample]) -> Judgement:
         site, update, now_s = release["site"], (release["service"], release["new"]), self._door.context.now()

@@ -111,6 +111,27 @@ def test_a_release_does_not_succeed_while_its_requests_fail_although_it_is_not_t
         assert (verdict["state"], verdict["problems"]) == ("succeeded", [])
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("flaw", "outcome"), [("errors", "failed"), ("", "worked")])
+def test_errors_that_the_old_version_gets_from_the_release_itself_excuse_nothing(flaw, outcome):
+    """As when a site waits for the update of its database, and then stops first."""
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        shop.release(1)
+        shop.wait(5)
+        services = shop.services(2, flaw)
+        services["migrate"]["x-raftyard"]["simulate"]["run_s"] = 6
+        services["web"]["deploy"]["update_config"]["order"] = "stop-first"
+
+        deployed = shop.deploy(services)
+        shop.wait(2)
+        shop.flaws[1] = "errors"
+        shop.follow(deployed)
+
+        releases = shop.sim.ask(DescribeReleases(stack="shop"), "the releases")["results"]
+        assert [release["outcome"] for release in releases if release["number"] == 2] == [outcome]
+
+
 class VisitedHosts(FailingHosts):
     def proxy_for(self, name: str) -> VisitedProxy:
         proxy = VisitedProxy()
