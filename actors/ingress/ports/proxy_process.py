@@ -130,8 +130,7 @@ class ProxyProcess:
         self._ports = ports
         self._is_complete = is_complete
         answer = self._serve(ports, is_complete)
-        agreed = {port_key(port) for port in ports if port.number}
-        if self._numbers.forget_taken([status for status in self._statuses if port_key(status) not in agreed]):
+        if self._numbers.forget_taken(ports, self._statuses):
             answer = self._serve(ports, is_complete)
         return self._state(answer)
 
@@ -245,7 +244,7 @@ class ProxyProcess:
         return port.port.protocol, number, where
 
     def _number(self, port: PublishedPort) -> int:
-        return port.port.published or port.number or self._numbers.get(port)
+        return port.port.published or self._numbers.get(port)
 
     def _hosts(self, port: PublishedPort) -> tuple[str, ...]:
         """Return the IP addresses on which a port listens. A port without an address uses both address families,
@@ -476,6 +475,8 @@ class _Numbers:
     def __init__(self, file: Path | None) -> None:
         self._file = file
         self._numbers: dict[str, int] = {}
+        self._declined: set[tuple[str, int]] = set()
+        """The ports that do without the number that they have on other hosts, and that number."""
         self._is_stored = True
         if file is not None:
             with suppress(OSError):
@@ -483,8 +484,11 @@ class _Numbers:
                 self._numbers = read_expendable(file, dict[str, int], if_lost=lost) or {}
 
     def get(self, port: PublishedPort) -> int:
-        """Return the stored number of a port, or 0 if it has none."""
-        return self._numbers.get(_name(port), 0)
+        """Return the number that a port has on other hosts, or else the stored one, or 0 if it has none."""
+        return port.number if self._follows_others(port) else self._numbers.get(_name(port), 0)
+
+    def _follows_others(self, port: PublishedPort) -> bool:
+        return bool(port.number) and (_name(port), port.number) not in self._declined
 
     def remember(self, statuses: tuple[PortStatus, ...]) -> None:
         """Record the ports that were opened."""
@@ -493,13 +497,17 @@ class _Numbers:
             self._numbers |= fresh
             self._write()
 
-    def forget_taken(self, statuses: list[PortStatus]) -> bool:
-        """Forget the numbers that another program now uses, so that they are replaced. Returns whether there were
-        any."""
-        taken = [_name(port) for port in statuses if port.problem and not port.port.published]
-        lost = [name for name in taken if name in self._numbers]
-        for name in lost:
-            del self._numbers[name]
+    def forget_taken(self, ports: tuple[PublishedPort, ...], statuses: tuple[PortStatus, ...]) -> bool:
+        """Forget the numbers that another program now uses, so that they are replaced. Returns whether there were any.
+        The number of other hosts stays, except on loopback, where the ports of domains are."""
+        taken = [port for port, status in zip(ports, statuses, strict=True) if status.problem and self.get(port)]
+        free = [port for port in taken if not port.port.published]
+        lost = [port for port in free if port.port.host_ip == "127.0.0.1" or not self._follows_others(port)]
+        for port in lost:
+            if self._follows_others(port):
+                self._declined.add((_name(port), port.number))
+            else:
+                del self._numbers[_name(port)]
         return bool(lost)
 
     def _write(self) -> None:

@@ -366,6 +366,18 @@ def test_hosts_that_gave_the_same_free_port_to_two_services_leave_it_to_the_same
     assert statuses[0].number not in (0, taken), "a service that lost its port gets another one"
 
 
+@pytest.mark.parametrize(("host_ip", "is_served"), [("127.0.0.1", True), ("", False)])
+def test_only_a_free_port_on_loopback_gets_another_number_than_on_other_hosts(
+    proxy: ProxyProcess, host_ip: str, is_served: bool
+) -> None:
+    """Domains have such ports. After a reboot, another program may have got the number first."""
+    other = Replica()
+    port = msgspec.structs.replace(published(host_ip=host_ip), number=other.backend.port)
+    [status] = proxy.serve((port,), True).ports
+    assert (bool(status.number), bool(status.problem)) == (is_served, not is_served)
+    assert proxy.serve((port,), True).ports == (status,)
+
+
 def test_another_program_run_finds_the_proxy_with_its_connections(tmp_path: Path) -> None:
     replica = Replica()
     first = ProxyProcess(tmp_path)
