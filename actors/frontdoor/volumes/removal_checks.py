@@ -1,11 +1,11 @@
-"""Nodes and hosts do not leave with the newest data of a volume, unless a user accepts that."""
+"""Nodes and hosts do not leave with the newest data of a volume, or with the last standby, unless a user agrees."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
 from ...errors import Conflict, Unavailable
-from ...leader.answers.volumes import LOSSES
+from ...leader.answers.volumes import LAST_STANDBYS, LOSSES
 from ...messages import AskLosses, NodeAnswer, cluster_actor
 from ...system import Promise
 from ..base.part import Part, handles
@@ -21,7 +21,8 @@ class RemovalChecks(Part):
 
     def check(self, nodes: Collection[str]) -> Promise[None]:
         """Whether these nodes may leave."""
-        return self._lost_with(nodes).then(lambda lost: _refuse(lost, " and ".join(nodes)))
+        data_checked = self._lost_with(nodes).then(lambda lost: _refuse(lost, " and ".join(nodes)))
+        return data_checked.then(lambda _: self._check_standbys(nodes))
 
     def check_host(self, nodes: Mapping[str, Collection[str]]) -> Promise[None]:
         """Check whether a host may leave. `nodes` are its nodes, by cluster."""
@@ -46,7 +47,15 @@ class RemovalChecks(Part):
             actors = {cluster: cluster_actor(cluster) for cluster in others}
             return self._questions.ask_actors(actors, question, OTHERS_S).then(answered)
 
-        return self._lost_with(own).then(go_on)
+        return self._lost_with(own).then(go_on).then(lambda _: self._check_standbys(own))
+
+    def _check_standbys(self, nodes: Collection[str]) -> Promise[None]:
+        def refuse(stopped: list[str] | None) -> None:
+            if stopped:
+                why = f"{stopped[0]} would stop, because its last standby is on {' and '.join(nodes)}"
+                raise Conflict(why, hint="first add a host, or deploy it without `standbys`; or add --accept-loss")
+
+        return self._lost_with(nodes, LAST_STANDBYS).then(refuse)
 
     @handles(AskLosses)
     def answer(self, message: AskLosses) -> None:
@@ -59,7 +68,7 @@ class RemovalChecks(Part):
 
         self._lost_with(message.nodes).on_settled(listed)
 
-    def _lost_with(self, nodes: Collection[str]) -> Promise[list[str] | None]:
+    def _lost_with(self, nodes: Collection[str], what: str | None = None) -> Promise[list[str] | None]:
         """The volumes whose newest data could leave with these nodes. None if no replica is real."""
         promise = self._door.context.promise()
 
@@ -69,7 +78,7 @@ class RemovalChecks(Part):
             else:  # Older leaders do not know volumes.
                 promise.keep(settled.value)
 
-        self._questions.ask_leader(LOSSES(names=tuple(nodes))).on_settled(listed)
+        self._questions.ask_leader(LOSSES(name=what, names=tuple(nodes))).on_settled(listed)
         return promise
 
 

@@ -7,10 +7,13 @@ from ...messages import Question
 from ...standbys.view import Condition
 from ...state.specs.volumes import slot_with
 from ..volumes.backup_views import add_backup_summaries, backups_view
-from ..volumes.views import lost_with, volume_names, volume_view
+from ..volumes.views import lost_with, stopped_with, volume_names, volume_view
 from .copies import pool_views
 from .kinds import QuestionKind, Source, select_page
 from .standbys import database_conditions
+
+LAST_STANDBYS = "last-standbys"
+"""With this `name`, `LOSSES` lists the databases that would stop, instead of volumes. Older leaders ignore it."""
 
 
 def _list_volumes(source: Source, question: Question) -> responses.VolumeList:
@@ -58,7 +61,9 @@ def _unmark_foreign_copies(views: list[responses.VolumeSummary], database: Condi
             copy.pop("is_standby", None)
 
 
-def _list_lost_volumes(source: Source, question: Question) -> list[str] | None:
+def _list_losses(source: Source, question: Question) -> list[str] | None:
+    if question.name == LAST_STANDBYS:
+        return stopped_with(source.state, question.names)
     return lost_with(source.state, question.names)
 
 
@@ -71,5 +76,5 @@ def _list_backups(source: Source, question: Question) -> responses.VolumeBackups
 
 VOLUMES = QuestionKind("volumes", _list_volumes)
 VOLUME = QuestionKind("volume", _describe_volume)
-LOSSES = QuestionKind("losses", _list_lost_volumes)
+LOSSES = QuestionKind("losses", _list_losses)
 BACKUPS = QuestionKind("volume-backups", _list_backups)

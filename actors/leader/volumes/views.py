@@ -17,15 +17,31 @@ def volume_names(state: ClusterState) -> list[str]:
 
 
 def lost_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str] | None:
-    """List the volumes whose newest data could be lost if these nodes left the cluster. No data is lost with a node
-    that shares its engine with a remaining node. Returns None if no replica is real."""
-    table = state.node_table()
-    if not table.has_real:
+    """List the volumes whose newest data could be lost if these nodes left the cluster. Returns None if no replica is
+    real."""
+    if not state.node_table().has_real:
         return None
+    leaving = _find_leaving_engines(state, nodes)
+    return [name for name in volume_names(state) if _leaves_with(state.volume_table(), name, leaving)]
+
+
+def stopped_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str]:
+    """List the databases that would stop if these nodes left the cluster, because every commit needs a standby."""
+    table, leaving = state.node_table(), _find_leaving_engines(state, nodes)
+    stopped = []
+    for database in state.database_table().values():
+        members = {engine for engine in database.engines if engine is not None and table.is_reachable(engine)}
+        if len(members - leaving) < 2 <= len(members):
+            stopped.append(database.service)
+    return stopped
+
+
+def _find_leaving_engines(state: ClusterState, nodes: tuple[str, ...]) -> set[str]:
+    """Find the engines of these nodes, except those that they share with a remaining node."""
+    table = state.node_table()
     there = {record.name: table.engine_of(record.number) for record in table.present()}
     left = {engine for name, engine in there.items() if name not in nodes}
-    leaving = {engine for name, engine in there.items() if name in nodes} - left
-    return [name for name in volume_names(state) if _leaves_with(state.volume_table(), name, leaving)]
+    return {engine for name, engine in there.items() if name in nodes} - left
 
 
 def _leaves_with(volumes: VolumeTable, name: str, engines: Collection[str]) -> bool:

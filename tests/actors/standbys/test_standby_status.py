@@ -176,6 +176,24 @@ def test_the_advice_for_foreign_data_works_and_a_removed_host_is_missed():
         hosts.soon(lambda: "shop_db has one of two standbys: there is no other host." in served.run("status"))
 
 
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_the_host_of_the_last_standby_stays_while_the_database_needs_it(is_forced):
+    with served_database() as served:
+        hosts = served.hosts
+        hosts.protect()
+        served.run(f"host remove {identity('c')}")
+        hosts.soon(lambda: "shop_db has one of two standbys" in served.run("status"))
+
+        assert "shop_db would stop, because its last standby is on node_1" in served.run("host remove node_1", 1)
+        if is_forced:
+            served.run("host remove node_1 --accept-loss")
+        else:
+            hosts.deploy(standbys=0)
+            hosts.soon(lambda: len(hosts.running()) == 1)
+            served.run("host remove node_1")
+            hosts.until_written()
+
+
 def test_an_exported_file_keeps_the_standbys():
     specs = dict(read_stack("shop", shop()).services)
     assert specs[SERVICE].standbys == 2
