@@ -68,8 +68,9 @@ class RemovalChecks(Part):
 
         self._lost_with(message.nodes).on_settled(listed)
 
-    def _lost_with(self, nodes: Collection[str], what: str | None = None) -> Promise[list[str] | None]:
-        """The volumes whose newest data could leave with these nodes. None if no replica is real."""
+    def _lost_with(self, nodes: Collection[str], name: str | None = None) -> Promise[list[str] | None]:
+        """The volumes whose newest data could leave with these nodes, or with the name `LAST_STANDBYS` the databases
+        that would stop. None if no replica is real."""
         promise = self._door.context.promise()
 
         def listed(settled: Promise) -> None:
@@ -78,7 +79,7 @@ class RemovalChecks(Part):
             else:  # Older leaders do not know volumes.
                 promise.keep(settled.value)
 
-        self._questions.ask_leader(LOSSES(name=what, names=tuple(nodes))).on_settled(listed)
+        self._questions.ask_leader(LOSSES(name=name, names=tuple(nodes))).on_settled(listed)
         return promise
 
 

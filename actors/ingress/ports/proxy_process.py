@@ -504,10 +504,8 @@ class _Numbers:
         free = [port for port in taken if not port.port.published]
         lost = [port for port in free if port.port.host_ip == "127.0.0.1" or not self._follows_others(port)]
         for port in lost:
-            if self._follows_others(port):
-                self._declined.add((_name(port), port.number))
-            else:
-                del self._numbers[_name(port)]
+            self._numbers.pop(_name(port), None)
+            self._declined.add((_name(port), port.number))
         return bool(lost)
 
     def _write(self) -> None:

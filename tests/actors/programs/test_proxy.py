@@ -368,14 +368,21 @@ def test_hosts_that_gave_the_same_free_port_to_two_services_leave_it_to_the_same
 
 @pytest.mark.parametrize(("host_ip", "is_served"), [("127.0.0.1", True), ("", False)])
 def test_only_a_free_port_on_loopback_gets_another_number_than_on_other_hosts(
-    proxy: ProxyProcess, host_ip: str, is_served: bool
+    tmp_path: Path, host_ip: str, is_served: bool
 ) -> None:
     """Domains have such ports. After a reboot, another program may have got the number first."""
     other = Replica()
+    (tmp_path / ".proxy").mkdir(mode=0o700)
+    (tmp_path / ".proxy/ports.json").write_text(f'{{"0/web/{host_ip}:80/tcp": {other.backend.port}}}')
     port = msgspec.structs.replace(published(host_ip=host_ip), number=other.backend.port)
+    proxy = ProxyProcess(tmp_path)
+
     [status] = proxy.serve((port,), True).ports
+    [later] = proxy.serve((port,), True).ports
+    end(proxy)
+
     assert (bool(status.number), bool(status.problem)) == (is_served, not is_served)
-    assert proxy.serve((port,), True).ports == (status,)
+    assert later == status
 
 
 def test_another_program_run_finds_the_proxy_with_its_connections(tmp_path: Path) -> None:
