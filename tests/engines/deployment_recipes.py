@@ -119,6 +119,8 @@ class Difference(NamedTuple):
 
     outcome: Outcome
     reason: str
+    is_race: bool = False
+    """Whether Compose's outcome is possible, too."""
 
 
 class Recipe(NamedTuple):

@@ -44,6 +44,11 @@ def keeps_serving(runs: str) -> dict[int, Difference]:
     return {3: Difference(Outcome(runs, "2 with t1 t2"), KEEPS_SERVING)}
 
 
+def may_keep_serving(runs: str) -> dict[int, Difference]:
+    """In the short form, the site only waits for the start of the migration, which may fail before the site stops."""
+    return {3: keeps_serving(runs)[3]._replace(is_race=True)}
+
+
 def behind_nginx(port: str | dict[str, object]) -> Recipe:
     web = app("serve", environment={"BROKEN": "3"}, volumes=[])
     command = "nginx -c /app/nginx.conf -g 'daemon off;'"
@@ -70,7 +75,7 @@ RECIPES = {
         first_script=("up -d", f"run --rm -T web {ALEMBIC}"),
         script=(f"run [--from-file] --rm -T web {ALEMBIC}", "up -d"),
     ),
-    "alembic-short-form": Recipe({"migrate": app(ALEMBIC), "web": site(**SHORT_FORM)}),
+    "alembic-short-form": Recipe({"migrate": app(ALEMBIC), "web": site(**SHORT_FORM)}, may_keep_serving("migrate:3")),
     "alembic-pre-start": Recipe({"web": site(pre_start=[{"command": ALEMBIC}])}),
     "django-tool-in-profile": Recipe(
         {"migrate": app(DJANGO, profiles=["tools"]), "web": site()},
@@ -81,7 +86,9 @@ RECIPES = {
     "sqitch-mounted-with-dump": Recipe(
         {"migrate": tool(SQITCH, "rw"), "web": site(**AFTER_MIGRATION)}, keeps_serving("migrate:1")
     ),
-    "psql-mounted-short-form": Recipe({"migrate": tool("noted migrate apply-sql"), "web": site(**SHORT_FORM)}),
+    "psql-mounted-short-form": Recipe(
+        {"migrate": tool("noted migrate apply-sql"), "web": site(**SHORT_FORM)}, may_keep_serving("migrate:1")
+    ),
     "yoyo-named-first": Recipe(
         {"migrate": tool(YOYO), "web": site()},
         keeps_serving("migrate:1"),
@@ -135,7 +142,8 @@ def test_a_recipe_runs_and_serves_as_under_compose(server, tmp_path, name):
     repaired = played[4][0]
     assert repaired.page == ("4 with t1 t2 t3" if repaired.runs else "4 with"), "the recipe itself does not work"
     for release, (under_compose, under_raftyard) in played.items():
-        if difference := recipe.differences.get(release):
+        difference = recipe.differences.get(release)
+        if difference and not (difference.is_race and under_raftyard == under_compose):
             assert under_compose != under_raftyard == difference.outcome
             assert difference.reason in manual
         else:
