@@ -52,7 +52,8 @@ class Pool:
         """Held while the data of entries is copied or deleted, which can take a long time."""
         self._failure = ""
         self._drop_below_mib: int | None = None
-        self._closed = Event()
+        self._is_closed = False
+        self._wake_up = Event()
         self._watcher = Thread(target=self._watch_space, daemon=True)
         self._watcher.start()
 
@@ -83,6 +84,11 @@ class Pool:
             "shortage": f"the disk of {self._folder} is full" if self.space.is_short() else self._failure,
         }
 
+    def activate(self, epoch: int, snapshot: str) -> None:
+        """Make the data live. Writers can start at once, so the watcher must not finish a long wait first."""
+        self.trees.activate(epoch, snapshot)
+        self._wake_up.set()
+
     def take_snapshot(self, name: str) -> None:
         if not self.trees.live.exists():
             raise Refused("the pool has no live data")
@@ -93,7 +99,8 @@ class Pool:
 
     def close(self) -> None:
         """Unmount the pool. Readers that remain, such as a user's shell, keep the device until they end."""
-        self._closed.set()
+        self._is_closed = True
+        self._wake_up.set()
         self._watcher.join()
         if self.is_mounted():
             run("umount", "--lazy", self._mount)
@@ -110,10 +117,9 @@ class Pool:
         }
 
     def _watch_space(self) -> None:
-        wait_s = 0.0
         last_mib = -1
         skipped = 0
-        while not self._closed.wait(wait_s):
+        while not self._is_closed:
             try:
                 data_mib = self.space.data_mib()
                 idle_s = _IDLE_S if os.access(self.trees.live, os.F_OK) else _IDLE_TARGET_S
@@ -128,6 +134,8 @@ class Pool:
                 wait_s = _FAILED_S
                 last_mib = -1
                 self._failure = str(error)
+            self._wake_up.wait(wait_s)
+            self._wake_up.clear()
 
     def _make_room(self) -> None:
         if not self.is_mounted():  # The path now belongs to the disk itself.

@@ -58,7 +58,7 @@ class Request:
     def activate(self, epoch: int, snapshot: str) -> None:
         pool = self._pools.get(self._name) if snapshot else self._pools.provide(self._name)
         with pool.changing:
-            pool.trees.activate(epoch, snapshot)
+            pool.activate(epoch, snapshot)
 
     def deactivate(self, suffix: str, copied: str) -> None:
         if pool := self._pools.find(self._name):
