@@ -94,6 +94,13 @@ class MemberVerbs(Stage):
         self.emit("node-crashed", name=node)
         self._affected.paused.pop(node, None)  # A restarted node is not paused.
         self._tell_all(node, self.system.kill)
+        if self.is_live:
+            self._await_end(node)
+
+    def _await_end(self, node: str) -> None:
+        """Wait until killed actors have ended. Before that, the Host would take them for running, and start nothing."""
+        actors = [actor(self.cluster, node) for actor in _ACTORS]
+        self.system.run_until(lambda: not any(map(self.system.is_alive, actors)), ANSWER_S)
 
     def _start(self, node: str) -> None:
         self.emit("node-started", name=node)

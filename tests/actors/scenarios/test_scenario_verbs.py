@@ -819,6 +819,16 @@ def test_the_same_verbs_work_in_real_time():
 
 
 @pytest.mark.slow
+def test_a_node_returns_from_every_restart_in_real_time():
+    with Simulation(seed=1, clock="live", cluster=ClusterShape(nodes=3, disks=DiskShape())) as sim:
+        sim.eventually("leader is not None", within="5s")
+        for _ in range(20):
+            sim.restart("node_1")
+            sim.eventually("node('node_1').role != 'down' and node('node_1').applied > 0", within="5s")
+        assert sim.view.happened("storage-failed") == 0
+
+
+@pytest.mark.slow
 def test_a_rebalance_moves_replicas_to_a_node_that_joined(sim):
     sim.submit({"container": {"name": "web", "replicas": 60}}, within="5s")
     sim.add("late")
