@@ -32,6 +32,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if not given or given[0] in ("-h", "--help"):
         talk(f"{USAGE}\nNAME is one of: {', '.join(names())}")
         return 0 if given else 2
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # An installed program has its bytecode.
     try:
         module = importlib.import_module(f"benchmarks.{known(given[0])}")
         if {"-h", "--help"} & set(given[1:]):

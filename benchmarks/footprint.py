@@ -143,7 +143,7 @@ def command_ms(command: tuple[str, ...], folder: Path, environment: dict[str, st
 def commands(host: Host, containers: int) -> dict[str, int]:
     """Medians. The commands take turns, because the speed of a shared machine changes within seconds."""
     program = str(Path(sys.executable).with_name("raftyard"))
-    server = {"RAFTYARD_API": f"http://{host.address}:8000", "TOKEN": "benchmark", "PYTHONDONTWRITEBYTECODE": ""}
+    server = {"RAFTYARD_API": f"http://{host.address}:8000", "TOKEN": "benchmark"}
     with TemporaryDirectory() as name:
         elsewhere, project = Path(name), Path(name, "shop")
         project.mkdir()

@@ -49,9 +49,7 @@ def run(options: Options) -> dict[str, Any]:
     os.environ["DOCKER_HOST"] = os.environ["RAFTYARD_TEST_DOCKER"]
     tools = {"compose": [*compose], "raftyard": [str(Path(sys.executable).with_name("raftyard"))]}
     with Server("container") as server:
-        # An installed program has its bytecode.
-        environment = server.client_environment() | {"PYTHONDONTWRITEBYTECODE": ""}
-        opened = partial(_open_project, tools, environment)
+        opened = partial(_open_project, tools, server.client_environment())
         measurements = {
             "plain": partial(_time_starts, opened, {"services": {f"app{index}": _APP for index in range(count)}}),
             "layered": partial(_time_starts, opened, _layers(count)),
