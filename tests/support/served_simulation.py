@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
 from raftyard.actors.scenarios import Simulation
 from raftyard.actors.scenarios.format import ClusterShape, EngineShape
-from raftyard.actors.system import Promise
+from raftyard.actors.system import Promise, SystemClosed
 from raftyard.api import Client, create_server
 from raftyard.api.calling import http_client, polling
 from raftyard.api.calling.older_servers import drains as older_drains, rollouts as older_rollouts
@@ -49,12 +49,15 @@ class ServedSimulation:
     def __init__(self, sim: Simulation, proxy: VisitedProxy | None) -> None:
         self.sim, self.proxy, self.lock, self.url = sim, proxy, RLock(), ""
         self.before_request: Callable[[Any], object] = lambda _: None
+        self._is_closed = False
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.sim.system, name)
 
     def ask_later(self, actor: str, message: Any, **_: Any) -> Promise:
         with self.lock:
+            if self._is_closed:
+                raise SystemClosed
             self.before_request(message)
             promise = self.sim.system.ask_later(actor, message)
             self.sim.pass_until(self.sim.now_ns + 30 * 10**9, lambda: promise.kept)
@@ -69,7 +72,13 @@ class ServedSimulation:
     def sleep(self, seconds: float) -> None:
         """Clients ask less often than they want to, which makes tests faster."""
         with self.lock:
-            self.sim.wait(max(seconds, 0.5))
+            if not self._is_closed:
+                self.sim.wait(max(seconds, 0.5))
+
+    def close(self) -> None:
+        """Take the simulation back from the threads of the server and its clients, which can outlast a command."""
+        with self.lock:
+            self._is_closed = True
 
     @property
     def client(self) -> Client:
@@ -108,3 +117,4 @@ def serve_simulation(sim: Simulation, proxy: VisitedProxy | None = None) -> Iter
             yield served
         finally:
             server.stop(1.0)
+            served.close()
