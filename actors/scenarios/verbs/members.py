@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -18,7 +19,7 @@ from ...rollouts.changes import AGAIN_S, IDEMPOTENT, UNLESS_SENT, change_labels,
 from ...rollouts.waiting import drain_error
 from ...runtimes.simulated.runtime import KILLED, SimulatedEngine
 from ...storage.simulated import DiskFaults, SimulatedStorage
-from ...system import ActorError, NoSuchActor, Promise
+from ...system import ActorError, AskInHandler, NoSuchActor, Promise
 from ..quantities import ns_of, share_of
 from ..stage import ANSWER_S, Fault, Stage, StepFailed, released
 from .changes import StepChange
@@ -100,7 +101,8 @@ class MemberVerbs(Stage):
     def _await_end(self, node: str) -> None:
         """Wait until killed actors have ended. Before that, the Host would take them for running, and start nothing."""
         actors = [actor(self.cluster, node) for actor in _ACTORS]
-        self.system.run_until(lambda: not any(map(self.system.is_alive, actors)), ANSWER_S)
+        with suppress(AskInHandler):  # A handler may crash nodes, but cannot wait.
+            self.system.run_until(lambda: not any(map(self.system.is_alive, actors)), ANSWER_S)
 
     def _start(self, node: str) -> None:
         self.emit("node-started", name=node)

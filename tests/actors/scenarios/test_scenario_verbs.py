@@ -16,6 +16,7 @@ from raftyard.actors.scenarios import (
     read_scenario,
 )
 from raftyard.actors.scenarios.format import VERBS, ClusterShape, DiskShape, EngineShape
+from raftyard.actors.system import Actor
 
 ALWAYS = (
     "raft",
@@ -826,6 +827,20 @@ def test_a_node_returns_from_every_restart_in_real_time():
             sim.restart("node_1")
             sim.eventually("node('node_1').role != 'down' and node('node_1').applied > 0", within="5s")
         assert sim.view.happened("storage-failed") == 0
+
+
+@pytest.mark.slow
+def test_an_actor_can_crash_a_node_in_real_time():
+    class Crasher(Actor):
+        def on_receive(self, node):
+            sim.crash(node)
+            return "crashed"
+
+    with Simulation(nodes=3, seed=1, clock="live") as sim:
+        sim.eventually("leader is not None", within="5s")
+        sim.system.spawn(Crasher, "crasher")
+        assert sim.system.ask("crasher", "node_1") == "crashed"
+        sim.eventually("node('node_1').role == 'down'", within="5s")
 
 
 @pytest.mark.slow
