@@ -10,6 +10,7 @@ from ..services.starts.evidence import without_hiding_restart
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, list_jobs
+from ..tables.versions import is_unproven
 from ..values.task_states import TaskState
 from .gate import is_in_way_of_step, waits_for
 from .halts import Halt, find_halt
@@ -67,6 +68,8 @@ def _list_start_order(tables: ClusterTables, service: Service) -> Iterator[Wait]
     conditions = dict.fromkeys(repeated, "completed")
     if not (service.has_begun or service.spec.is_job):
         conditions = _select_start_conditions(tables, service) | conditions
+    elif service.spec.is_cron and not service.has_begun:
+        conditions = _select_run_conditions(tables, service) | conditions
     for name, condition in conditions.items():
         if is_met(tables.services.find(name), condition, tables):
             continue
@@ -84,6 +87,23 @@ def _select_start_conditions(tables: ClusterTables, service: Service) -> dict[st
         return conditions
     known = service.previous[1].depends_on
     return {name: condition for name, condition in conditions.items() if name in known or condition == "completed"}
+
+
+def _select_run_conditions(tables: ClusterTables, service: Service) -> dict[str, str]:
+    """Select the conditions of a cron service's first run after a start or a restore. It waits for dependencies that
+    are starting with it, but no new version or failure holds up a schedule."""
+    conditions = _select_start_conditions(tables, service)
+    return {name: condition for name, condition in conditions.items() if _is_starting(tables, name, condition)}
+
+
+def _is_starting(tables: ClusterTables, name: str, condition: str) -> bool:
+    service = tables.services.find(name)
+    if service is None:
+        return False
+    # A server's first version has no update whose end would prove it.
+    if is_unproven(service) and (service.spec.is_job or service.update is not None):
+        return False
+    return search_halt(tables, [await_condition(tables, name, condition)], forgives=False) is None
 
 
 def _starts_despite(tables: ClusterTables, service: Service, wait: Wait) -> bool:

@@ -4,6 +4,7 @@ import pytest
 from ordered_stack import OrderedStack, cron, job, server
 
 from raftyard.actors.problems.services import service_problems
+from raftyard.actors.state.recovery import prepare_new_machine
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.changes import Change
 from raftyard.actors.state.volumes.undone_jobs import repeat_jobs
@@ -78,6 +79,32 @@ def test_a_cron_service_runs_the_last_version_that_was_admitted_although_it_has_
     stack.up(**shop(3, "bad"))
     stack.order(c.RunNow, "report", now_ms=1)
     assert stack.started == ["migrate:bad", "report:2"]
+
+
+def test_the_first_run_of_a_cron_service_does_not_wait_for_the_migration_of_a_newer_release():
+    stack = deployed(shop(1))
+    stack.up(**shop(2, "slow"))
+    stack.order(c.RunNow, "report", now_ms=1)
+    assert stack.started == ["migrate:slow", "report:1"]
+
+
+@pytest.mark.parametrize("needs", [{"migrate": "done"}, {"web": "healthy"}])
+def test_a_run_that_is_due_after_a_restore_waits_for_its_dependencies(needs):
+    stack = deployed(shop(1) | {"report": cron(1, **needs)})
+    stack.order(c.RunNow, "report", now_ms=1)
+    prepare_new_machine(stack.state, 0, is_trial=False)
+    stack.state.restore(stack.state.snapshot())
+    stack.started = []
+
+    stack.order(c.RunNow, "report", now_ms=2)
+    assert stack.started.index("report:1") > stack.started.index(f"{[*needs][0]}:1")
+
+
+def test_a_run_that_is_due_does_not_wait_for_a_dependency_that_stays_stopped():
+    stack = deployed(shop(1) | {"report": cron(1, web="healthy")})
+    stack.order(c.StopService, "web")
+    stack.order(c.RunNow, "report", now_ms=1)
+    assert stack.started[-1] == "report:1"
 
 
 def test_a_service_that_was_stopped_for_a_failed_migration_stays_down_until_it_is_started():
