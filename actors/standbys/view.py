@@ -22,6 +22,8 @@ Activity = Literal[
     "unreachable", "waiting", "stopped", "unknown", "stalled",
 ]  # fmt: skip
 """See `responses.MemberView`."""
+_WORKING = ("serving", "streaming", "stopped", "unknown")
+"""The activities of members that work, or that nothing is known against."""
 STARTS_MS = 60_000
 """How long a database whose members are all starting is not expected to have a primary."""
 
@@ -96,6 +98,15 @@ class Condition(msgspec.Struct, frozen=True, kw_only=True):
             return False
         able = [member for member in self.members if member.activity in ("serving", "streaming") and member not in lost]
         return self.is_alone or len(able) > MEMBERS // 2 or not lost
+
+    def needs_members_on(self, nodes: Collection[str]) -> bool:
+        """Whether too few members would remain if these nodes left for good. A new standby does not count until it
+        streams, because it needs a primary for its copy. A member that is lost already is never needed."""
+        leaving = self.on(nodes)
+        if self.is_alone or all(member.activity == "unreachable" for member in leaving):
+            return False
+        remaining = [member for member in self.members if member.node is not None and member not in leaving]
+        return sum(member.activity in _WORKING for member in remaining) <= MEMBERS // 2
 
 
 def condition_of(state: ClusterState, watch: Watch, now_ms: int, cluster_ms: int, silent: Collection[str]) -> Condition:

@@ -202,7 +202,7 @@ def add_actions(group: click.Group, kind: str, *actions: tuple[str, Callable[[Cl
 
 def accept_loss(command: _Command) -> _Command:
     """Add `--accept-loss`, which is required for anything that loses the newest data of a volume."""
-    text = "Proceed even if this loses the latest data of a volume."
+    text = "Proceed even if this loses the latest data of a volume, or stops a database."
     return click.option("--accept-loss", is_flag=True, help=text)(command)
 
 

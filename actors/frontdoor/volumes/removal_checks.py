@@ -13,6 +13,10 @@ from ..base.questions import ANSWER_S, Answers
 
 OTHERS_S = ANSWER_S + 1.0
 """How long to wait for other clusters, whose leaders may have to be found first."""
+_STANDBY_HINT = (
+    "add a host if none is free, and wait until another standby is streaming (see `raftyard service inspect`); "
+    "or deploy it without `standbys`; or add --accept-loss to stop it"
+)
 
 
 class RemovalChecks(Part):
@@ -52,8 +56,8 @@ class RemovalChecks(Part):
     def _check_standbys(self, nodes: Collection[str]) -> Promise[None]:
         def refuse(stopped: list[str] | None) -> None:
             if stopped:
-                why = f"{stopped[0]} would stop, because its last standby is on {' and '.join(nodes)}"
-                raise Conflict(why, hint="first add a host, or deploy it without `standbys`; or add --accept-loss")
+                why = f"{stopped[0]} cannot accept writes without {' and '.join(nodes)}"
+                raise Conflict(why, hint=_STANDBY_HINT)
 
         return self._lost_with(nodes, LAST_STANDBYS).then(refuse)
 

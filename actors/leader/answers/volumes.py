@@ -10,7 +10,7 @@ from ..volumes.backup_views import add_backup_summaries, backups_view
 from ..volumes.views import lost_with, stopped_with, volume_names, volume_view
 from .copies import pool_views
 from .kinds import QuestionKind, Source, select_page
-from .standbys import database_conditions
+from .standbys import database_condition, database_conditions
 
 LAST_STANDBYS = "last-standbys"
 """With this `name`, `LOSSES` lists the databases that would stop, instead of volumes. Older leaders ignore it."""
@@ -63,7 +63,8 @@ def _unmark_foreign_copies(views: list[responses.VolumeSummary], database: Condi
 
 def _list_losses(source: Source, question: Question) -> list[str] | None:
     if question.name == LAST_STANDBYS:
-        return stopped_with(source.state, question.names)
+        databases = [database_condition(source.state, source.loop, name) for name in source.state.database_table()]
+        return stopped_with(source.state, filter(None, databases), question.names)
     return lost_with(source.state, question.names)
 
 

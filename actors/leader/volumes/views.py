@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from typing import Literal
 
 from ... import responses
+from ...standbys.view import Condition
 from ...state.machine import ClusterState
 from ...state.tables.volumes import VolumeTable
 from .moves import VolumeMoves
@@ -25,15 +26,11 @@ def lost_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str] | None:
     return [name for name in volume_names(state) if _leaves_with(state.volume_table(), name, leaving)]
 
 
-def stopped_with(state: ClusterState, nodes: tuple[str, ...]) -> list[str]:
-    """List the databases that would stop if these nodes left the cluster, because every commit needs a standby."""
-    table, leaving = state.node_table(), _find_leaving_engines(state, nodes)
-    stopped = []
-    for database in state.database_table().values():
-        members = {engine for engine in database.engines if engine is not None and table.is_reachable(engine)}
-        if len(members - leaving) < 2 <= len(members):
-            stopped.append(database.service)
-    return stopped
+def stopped_with(state: ClusterState, databases: Iterable[Condition], nodes: tuple[str, ...]) -> list[str]:
+    """List the databases that would accept no writes if these nodes left the cluster."""
+    engines = _find_leaving_engines(state, nodes)
+    leaving = [record.name for record in state.node_table().with_engine(*engines)]
+    return [database.service for database in databases if database.needs_members_on(leaving)]
 
 
 def _find_leaving_engines(state: ClusterState, nodes: tuple[str, ...]) -> set[str]:

@@ -184,7 +184,7 @@ def test_the_host_of_the_last_standby_stays_while_the_database_needs_it(is_force
         served.run(f"host remove {identity('c')}")
         hosts.soon(lambda: "shop_db has one of two standbys" in served.run("status"))
 
-        assert "shop_db would stop, because its last standby is on node_1" in served.run("host remove node_1", 1)
+        assert "shop_db cannot accept writes without node_1" in served.run("host remove node_1", 1)
         if is_forced:
             served.run("host remove node_1 --accept-loss")
         else:
@@ -192,6 +192,21 @@ def test_the_host_of_the_last_standby_stays_while_the_database_needs_it(is_force
             hosts.soon(lambda: len(hosts.running()) == 1)
             served.run("host remove node_1")
             hosts.until_written()
+
+
+def test_a_new_standby_only_replaces_the_last_one_once_it_streams():
+    with served_database(4) as served:
+        hosts = served.hosts
+        hosts.protect()
+        hosts.network.copy_s = 10
+        first, last = hosts.standbys()
+        served.run(f"host remove {identity(first)}")
+        hosts.soon(lambda: "copying" in served.run("service inspect shop_db"))
+
+        assert "wait until another standby is streaming" in served.run(f"host remove {identity(last)}", 1)
+        hosts.soon(lambda: served.client.service(SERVICE)["standbys"]["survives_failure"])
+        served.run(f"host remove {identity(last)}")
+        hosts.until_written()
 
 
 def test_an_exported_file_keeps_the_standbys():
