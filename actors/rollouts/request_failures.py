@@ -154,6 +154,16 @@ def judge_release(new: Iterable[Sample], old: Iterable[Sample]) -> Judgement:
     return Judgement(is_in_doubt=may_be_down or _has_begun_to_fail(new) or _keeps_visitors_waiting(new))
 
 
+def judge_without_database(new: Sequence[Sample], old: Sequence[Sample]) -> Judgement:
+    """Like `judge_release`, while the site's database is being replaced. Failures only leave the new version in doubt,
+    unless the old one shows that requests can work."""
+    judgement = judge_release(new, old)
+    if judgement.failure:
+        is_old_served = any(sample.good for sample in old if sample.age_s < LATEST_S)
+        return judgement if is_old_served else Judgement(is_in_doubt=True)
+    return Judgement(is_in_doubt=judgement.is_in_doubt or _has_begun_to_fail(sorted(new)))
+
+
 def judge_dependency(
     since: Iterable[Sample], before: Iterable[Sample], *, running_s: float, ready_s: float | None
 ) -> Judgement:

@@ -17,6 +17,7 @@ from ...rollouts.request_failures import (
     drop_present_outage,
     judge_dependency,
     judge_release,
+    judge_without_database,
     read_sample,
 )
 from ...state.rules import Rules
@@ -143,7 +144,10 @@ class ReleaseChecks(Part):
             return self._judge_behind_site(release, new)
         new = [sample for sample in new if sample.age_s < release["age_s"]]
         age_s = self._door.context.now() - self._first_seen[release["service"], release["new"]]
-        return judge_release(new, drop_errors_while_waiting(old, new, release_age_s=age_s))
+        old = drop_errors_while_waiting(old, new, release_age_s=age_s)
+        if release.get("awaits_database") and age_s < MAX_START_S:
+            return judge_without_database(new, old)
+        return judge_release(new, old)
 
     def _judge_behind_site(self, release: Release, samples: list[Sample]) -> Judgement:
         site, update, now_s = release["site"], (release["service"], release["new"]), self._door.context.now()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from functools import cache
+from functools import cache, partial
 from itertools import pairwise
 from typing import NotRequired, TypedDict, cast
 
@@ -21,6 +21,7 @@ from ...state.releases.departures import list_heirs
 from ...state.services.running_jobs import runs_once
 from ...state.services.starts.evidence import has_failed_first_start
 from ...state.services.updates import monitored_ms
+from ...state.specs.databases.files import is_database_server
 from ...state.specs.domains import sites_of
 from ...state.specs.service import ServiceSpec, has_docker_networks, is_same_template, is_temporary
 from ...state.tables.pre_start import steps_of
@@ -39,6 +40,8 @@ from .services import add_ages, add_progress, delay_of_update, summarize_service
 WITHOUT_ROLLBACK = "without-rollback"
 """Passed as the `name` of a question about a rollout to skip planning its rollback, which is only needed after a
 failure."""
+_DATABASE_RECOVERY_MS = 4_000
+"""Together with the usual `monitor` time, enough for the errors of a database's restart to leave the judged window."""
 
 
 class SiteInFront(TypedDict):
@@ -69,6 +72,8 @@ class Release(TypedDict):
     held_until_ms: int
     has_check: NotRequired[bool]
     awaits_canary: NotRequired[bool]
+    awaits_database: NotRequired[bool]
+    """Whether a database of its stack is being replaced, or was until a moment ago."""
     predecessor: NotRequired[tuple[str, int]]
     """For a renamed service, the name and number of the leaving service. `old` is then that service's template."""
     site: NotRequired[SiteInFront]
@@ -365,6 +370,7 @@ def _list_updates(source: Source) -> Iterator[Release]:
     """List the updates whose answers to clients can be compared with the answers of the version that ran before. The
     clients are the service's own, or the visitors of the sites that depend on it."""
     sites: dict[str, dict[str, list[SiteInFront]]] = {}
+    list_databases = cache(partial(_list_returning_databases, source))
     for service in source.state.service_table().unsettled():
         update = service.update
         if update is None or service.previous is None or update.state != "updating" or not update.previous_ran:
@@ -383,12 +389,24 @@ def _list_updates(source: Source) -> Iterator[Release]:
             "awaits_canary": _awaits_canary(source, service),
         }
         if _has_visitors(service):
-            yield release
+            yield release | {"awaits_database": bool(list_databases(service.stack) - {service.name})}
         if service.stack and not service.spec.is_job:
             if service.stack not in sites:
                 sites[service.stack] = _map_sites_in_front(source, service.stack)
             for site in sites[service.stack].get(service.name, ()):
                 yield release | {"site": site}
+
+
+def _list_returning_databases(source: Source, stack: str) -> set[str]:
+    """List the databases of a stack whose replacement may be the cause of recent errors."""
+    since_ms = source.now_ms - _DATABASE_RECOVERY_MS
+    returning = set()
+    for service in source.state.service_table().of_stack(stack):
+        completed_ms = None if service.update is None else service.update.completed_ms
+        is_recent = _is_being_replaced(service) or (completed_ms is not None and completed_ms > since_ms)
+        if is_recent and is_database_server(service.spec):
+            returning.add(service.name)
+    return returning
 
 
 def _map_sites_in_front(source: Source, stack: str) -> dict[str, list[SiteInFront]]:

@@ -16,6 +16,7 @@ from raftyard.actors.requests import (
     TransferRequest,
 )
 from raftyard.actors.rollouts.request_failures import PathCounts, Sample, judge_release, read_sample
+from raftyard.actors.runtimes.interface import PortCheck
 
 PAGE, POLL = 1, 2
 SECONDS = {
@@ -126,6 +127,33 @@ def test_errors_that_the_old_version_gets_from_the_release_itself_excuse_nothing
         deployed = shop.deploy(services)
         shop.wait(2)
         shop.flaws[1] = "errors"
+        shop.follow(deployed)
+
+        releases = shop.sim.ask(DescribeReleases(stack="shop"), "the releases")["results"]
+        assert [release["outcome"] for release in releases if release["number"] == 2] == [outcome]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("order", ["start-first", "stop-first"])
+@pytest.mark.parametrize(("flaw", "outcome"), [("errors", "failed"), ("", "worked")])
+def test_a_site_is_judged_once_the_database_that_restarts_with_it_is_back(order, flaw, outcome):
+    def with_database(release):
+        services = shop.services(release)
+        services["web"]["deploy"]["update_config"]["order"] = order
+        return services | {"db": {"image": f"postgres:{15 + release}", "volumes": ["/var/lib/postgresql/data"]}}
+
+    with released_shop() as shop:
+        shop.visited = shop.hosts
+        shop.follow(shop.deploy(with_database(1)))
+        shop.wait(5)
+
+        ports = shop.hosts[0].engine.ports
+        ports["shop_db"] = PortCheck(has_any_port=False)
+        deployed = shop.deploy(with_database(2))
+        shop.flaws |= {1: "errors", 2: "errors"}
+        shop.wait(12)
+        ports.clear()
+        shop.flaws |= {1: "", 2: flaw}
         shop.follow(deployed)
 
         releases = shop.sim.ask(DescribeReleases(stack="shop"), "the releases")["results"]
