@@ -88,16 +88,16 @@ def test_the_first_run_of_a_cron_service_does_not_wait_for_the_migration_of_a_ne
     assert stack.started == ["migrate:slow", "report:1"]
 
 
-@pytest.mark.parametrize("needs", [{"migrate": "done"}, {"web": "healthy"}])
-def test_a_run_that_is_due_after_a_restore_waits_for_its_dependencies(needs):
-    stack = deployed(shop(1) | {"report": cron(1, **needs)})
+@pytest.mark.parametrize(("needed", "condition"), [("migrate", "done"), ("web", "healthy")])
+def test_a_run_that_is_due_after_a_restore_waits_for_its_dependencies(needed, condition):
+    stack = deployed(shop(1) | {"report": cron(1, **{needed: condition})})
     stack.order(c.RunNow, "report", now_ms=1)
     prepare_new_machine(stack.state, 0, is_trial=False)
     stack.state.restore(stack.state.snapshot())
     stack.started = []
 
     stack.order(c.RunNow, "report", now_ms=2)
-    assert stack.started.index("report:1") > stack.started.index(f"{[*needs][0]}:1")
+    assert stack.started.index("report:1") > stack.started.index(f"{needed}:1")
 
 
 def test_a_run_that_is_due_does_not_wait_for_a_dependency_that_stays_stopped():
