@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from raftyard.actors.programs.proxy.agreed import OVERDUE_S, SLOW_S
-from raftyard.actors.programs.proxy.traffic import Traffic
+from raftyard.actors.programs.proxy.traffic import Traffic, hash_path
 
 Address = tuple[str, int]
 
@@ -58,16 +58,16 @@ class OpenRequests:
         """Return the counts since the last call. Requests end with their replicas."""
         requests, self.requests, traffic = self.requests, [], self._traffic
         for request in requests:
-            waited_s, address, line = now_s - request.sent_s, request.address, request.line
+            waited_s, address, path = now_s - request.sent_s, request.address, hash_path(request.line)
             if waited_s >= request.takes_s and request.status:
-                traffic.count_for_replica(address, line, bytearray(b"HTTP/1.1 %d" % request.status), request.takes_s)
+                traffic.count_for_replica(address, path, bytearray(b"HTTP/1.1 %d" % request.status), request.takes_s)
             elif waited_s >= request.takes_s or address not in running:
                 if not request.is_counted:
-                    traffic.count_hang_up(address, line, request.sent_s)
+                    traffic.count_hang_up(address, path, request.sent_s)
             else:
                 self.requests.append(request)
                 if waited_s >= SLOW_S:
-                    counts, is_overdue = traffic.counts_for(address, line), waited_s > OVERDUE_S
+                    counts, is_overdue = traffic.counts_for(address, path), waited_s > OVERDUE_S
                     counts.waiting += 1
                     counts.overdue += is_overdue
                     counts.unanswered += is_overdue and not request.is_counted
