@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from ..causes.kinds import Cause, ImageNotPulled
-from ..causes.other_programs import is_image_denied, is_image_unknown, is_login_needed
+from ..causes.other_programs import is_anonymous_limit_reached, is_image_denied, is_image_unknown, is_login_needed
 from ..errors import command_line
 from ..responses import ProblemView
 from ..state.values.registry_logins import DOCKER_HUB, registry_of
@@ -35,9 +35,11 @@ def explained(cause: Cause, more: str = "", *, before: str = "") -> str:
 def describe_denial(causes: Iterable[Cause]) -> ProblemView:
     """Return the fields that a problem gets if one of its causes is an image for which a login may help."""
     for cause in causes:
-        if isinstance(cause, ImageNotPulled) and is_login_needed(cause.answer):
+        if not isinstance(cause, ImageNotPulled):
+            continue
+        if is_login_needed(cause.answer) or is_anonymous_limit_reached(cause.answer):
             command = command_line("registry", "login", registry_of(cause.image))
             return {"denied_image": cause.image, "command": command}  # type: ignore[typeddict-item]
-        if isinstance(cause, ImageNotPulled) and is_image_denied(cause.answer):
+        if is_image_denied(cause.answer):
             return {"denied_image": cause.image}  # type: ignore[typeddict-item]
     return {}  # type: ignore[typeddict-item]

@@ -70,6 +70,14 @@ def test_the_name_is_not_blamed_for_other_failures(answer):
         ("manifest for ghcr.io/a:9 not found: manifest unknown", False, "raftyard service inspect"),
         ('Head "https://ghcr.io/v2/a/manifests/9": denied', True, "raftyard service inspect"),
         ('Head "https://ghcr.io/v2/a/manifests/9": unauthorized', True, "raftyard registry login ghcr.io"),
+        ("toomanyrequests: You have reached your unauthenticated pull rate limit.", True, "raftyard registry login"),
+        (
+            "toomanyrequests: You have reached your pull rate limit. You may increase the limit by authenticating and "
+            "upgrading: https://www.docker.com/increase-rate-limit",
+            True,
+            "raftyard registry login",
+        ),
+        ("toomanyrequests: You have reached your pull rate limit as 'ann'", False, "raftyard service inspect"),
     ],
 )
 def test_a_login_is_only_suggested_where_it_may_help(answer, is_denied, command):
