@@ -1,9 +1,10 @@
 """Writes the request log: reads HAProxy's lines from standard input, and stores them in the current directory.
 
 This is run as a script, so that requests are recorded while the server restarts. HAProxy drops lines rather than wait
-for the pipe, so no disk can delay a request. The process sleeps while there are no requests, and ends with HAProxy.
+for the pipe, so no disk can delay a request. The process sleeps while there are no requests. It ends with HAProxy, or
+when it reads `STOP` with its ID, after it has stored all that it has read.
 
-    lock         locked while the process runs. Contains its `REVISION`
+    lock         locked while the process runs
     TIME.log     lines from this time on. Times are microseconds since 1970, and rise from line to line:
                  TIME CLUSTER/STACK/SERVICE REPLICA VISITOR DOMAIN METHOD PATH STATUS 12ms 345B
                  TIME !        lines before this one were lost
@@ -28,8 +29,7 @@ MAX_FILE_BYTES = 4 << 20
 MAX_DAYS = 30
 PIPE_BYTES = 1 << 20
 LINES, COUNTS, LOCK, DELETED = ".log", ".counts", "lock", "deleted"
-REVISION = b"2"
-"""Incremented when the stored lines change. The process outlives an upgrade, so the server replaces an older one."""
+STOP = b"stop %d"
 GAP = b"!"
 UNLOGGED = "unlogged"
 """The owner of a route whose requests are left out."""
@@ -65,17 +65,17 @@ def main() -> None:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         return
-    with suppress(OSError):  # The disk may be full.
-        os.ftruncate(lock, 0)
-        os.write(lock, REVISION)
     os.set_blocking(0, True)
     # A pipe is kept in pages that lines do not fill, so HAProxy may have dropped some if it is nearly full.
     nearly_full = fcntl.fcntl(0, fcntl.F_GETPIPE_SZ) * 3 // 4
     writer = Writer(".")
+    stop = STOP % os.getpid()
     rest = b""
     while data := os.read(0, PIPE_BYTES):
         *lines, rest = (rest + data).split(b"\n")
         writer.add(lines)
+        if stop in lines:
+            return
         writer.has_gap |= len(data) > nearly_full
         if len(data) < nearly_full // 8:
             time.sleep(_BATCH_S)  # Waking up costs more than a line.

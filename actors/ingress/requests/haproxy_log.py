@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -18,6 +19,8 @@ from ..daemon import DaemonFolder, detach, spawn
 FOLDER = "requests"
 MAX_PATH_BYTES = 1_000
 """The limit for a logged path. Even in hex, a whole line then stays below 4 KiB, which a pipe writes atomically."""
+MAX_STOP_S = 3.0
+"""How long the log process gets to store its last lines."""
 _PIPE = "pipe"
 
 
@@ -83,12 +86,13 @@ class LogWriter:
             os.close(pipe)
 
     def ensure_running(self) -> None:
-        """Start the process unless there is a current one. If that fails, the next call tries again."""
+        """Start the process, in place of one from an earlier start of the server, which may use outdated code and
+        libraries. If that fails, the next call tries again."""
         if self._process is not None and self._process.poll() is None:
             return
         with suppress(OSError):
             if self._is_locked():
-                self._end_outdated()
+                self._end_predecessor()
             if self._is_locked():
                 return
             pipe = os.open(self._folder.path / _PIPE, os.O_RDONLY | os.O_NONBLOCK)
@@ -97,11 +101,17 @@ class LogWriter:
             finally:
                 os.close(pipe)
 
-    def _end_outdated(self) -> None:
-        """End the process of another version. New lines wait in the pipe for its successor."""
-        if (self._folder.path / request_log.LOCK).read_bytes() != request_log.REVISION:
-            for pid in find_scripts(self._folder.path, Path(request_log.__file__).name):
-                end_process(pid)
+    def _end_predecessor(self) -> None:
+        """End the running process between two batches of lines. New lines wait in the pipe for its successor."""
+        for pid in find_scripts(self._folder.path, Path(request_log.__file__).name):
+            with self.open_pipe() as pipe, suppress(BlockingIOError):
+                if pipe is not None:
+                    os.write(pipe, request_log.STOP % pid + b"\n")
+            deadline_s = time.monotonic() + MAX_STOP_S
+            while self._is_locked() and time.monotonic() < deadline_s:
+                time.sleep(0.005)
+            if self._is_locked():
+                end_process(pid)  # It hangs, or is too old to know that line.
 
     def _is_locked(self) -> bool:
         """Check whether a log process from an earlier start of this program still holds the lock."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPResponse
 from pathlib import Path
 
@@ -15,9 +16,10 @@ from waiting import until
 
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.readiness import READY_PATH
+from raftyard.actors.ingress.requests import haproxy_log
 from raftyard.actors.ingress.requests.reading import read_page
 from raftyard.actors.messages.request_log import ReadRequests
-from raftyard.actors.programs.request_log import LOCK, UNLOGGED
+from raftyard.actors.programs.request_log import UNLOGGED
 
 pytestmark = [pytest.mark.slow, needs_haproxy]
 
@@ -106,17 +108,33 @@ def test_requests_neither_wait_for_the_writer_nor_get_lost_while_it_is_replaced(
     assert [line.split()[-2] for line in logged(shop)] == ["/meanwhile"]
 
 
-@pytest.mark.parametrize("is_outdated", [False, True])
-def test_the_writer_outlives_a_restart_but_not_an_upgrade(shop: Shop, is_outdated: bool) -> None:
+def restart_server(shop: Shop) -> int:
+    """Return the exit code of the previous writer."""
     writer = shop.haproxy._log_writer._process
-    assert logged(shop) == []
-    if is_outdated:
-        (shop.haproxy.request_log / LOCK).write_bytes(b"")  # as in 0.7.0
     shop.haproxy = HAProxy(shop.folder, shop.addresses)
     shop.haproxy.serve(shop.routes, shop.certificates)
-    assert (writer.poll() is not None) == is_outdated
-    shop.curl("plain.test", "/after")
-    until(lambda: any("/after" in line for line in logged(shop)))
+    return writer.wait(60)
+
+
+def test_a_restart_renews_the_writer_without_losing_a_line(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(haproxy_log, "MAX_STOP_S", 60.0)
+    paths = [f"/page-{number}" for number in range(90)]
+    with ThreadPoolExecutor(1) as visitor:
+        for first in range(0, len(paths), 30):
+            until(shop.haproxy._log_writer._is_locked)
+            visits = visitor.map(lambda path: get(shop, path.encode()), paths[first : first + 30])
+            assert restart_server(shop) == 0
+            assert set(visits) == {200}
+    assert sorted([line.split()[-2] for line in logged(shop)]) == sorted(paths)
+
+
+def test_a_writer_that_does_not_stop_is_killed(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(haproxy_log, "MAX_STOP_S", 0.0)
+    until(shop.haproxy._log_writer._is_locked)
+    shop.haproxy._log_writer._process.send_signal(signal.SIGSTOP)
+    assert shop.curl("plain.test", "/meanwhile") == [200]
+    assert restart_server(shop) == -signal.SIGKILL
+    assert [line.split()[-2] for line in logged(shop)] == ["/meanwhile"]
 
 
 def test_the_writer_ends_with_haproxy(shop: Shop) -> None:
