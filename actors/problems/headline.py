@@ -31,6 +31,8 @@ class Activity(TypedDict):
     """The services that are moving a replica to a host with fewer of their replicas."""
     recovering: NotRequired[list[str]]
     """The services that have just restarted after a failover, so that their failed requests date from before it."""
+    suspended: NotRequired[list[str]]
+    """The cron services that are scaled to 0."""
     domains: NotRequired[tuple[int, int]]
     """How many domains redirect or have a running replica, and how many there are."""
     volumes: NotRequired[tuple[int, int]]
@@ -122,7 +124,8 @@ def _sentences(
         return "changing", "Electing the first leader…", ""
     runs = what_runs(activity)
     simulated = "Replicas are simulated." if activity["services"] and activity.get("is_simulated") else ""
-    notes = " ".join(filter(None, (*(view["sentence"] for view in found), simulated, summary)))
+    suspended = _describe_suspended(activity.get("suspended", ()))
+    notes = " ".join(filter(None, (*(view["sentence"] for view in found), suspended, simulated, summary)))
     changing = activity["starting"] + activity["pending"]
     if activity["updating"]:
         names = some(activity["updating"], "service")
@@ -147,6 +150,12 @@ def _sentences(
                 f"{view['reason']} {notes.replace(view['sentence'], '').strip()}".strip(),
             )
     return "ok", f"All is well: {runs}.", notes
+
+
+def _describe_suspended(services: Sequence[str]) -> str:
+    if not services:
+        return ""
+    return f"{some(services, 'cron service')} {'is' if len(services) == 1 else 'are'} suspended."
 
 
 def _together(severe: Sequence[ProblemView]) -> str:

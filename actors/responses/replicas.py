@@ -83,7 +83,7 @@ class TaskList(TypedDict):
 
 ReplicaState = Literal[
     "waiting", "starting", "running", "unhealthy", "crashing", "restarting", "out-of-memory", "cannot-start",
-    "stopping", "stopped", "exited", "completed", "scheduled", "unknown",
+    "stopping", "stopped", "exited", "completed", "scheduled", "suspended", "unknown",
 ]  # fmt: skip
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..responses import ServiceRollout
 from .facts import RolloutFacts, Versions
-from .progress import JOBS
+from .progress import JOBS, SUSPENDED, is_suspended
 
 _NOT_BROKEN = ("paused", "overtaken", "unreachable", "image-unknown", "version-held")
 """The causes and kinds of problems that do not mean that the replicas are broken."""
@@ -16,6 +16,8 @@ def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
     current, is_new = _name_versions([versions["current"]], versions), versions["current"] in versions["new"]
     has_failed = "problem" in verdict and {verdict["cause"], verdict["problem"]["kind"]}.isdisjoint(_NOT_BROKEN)
     if service["mode"] == "cron":
+        if is_suspended(service):
+            return f"is {SUSPENDED}"
         if verdict["state"] == "succeeded" or not facts.get("is_held"):
             return f"runs {current} on schedule"
         return f"keeps its schedule, but {current} waits for another service"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -131,3 +132,23 @@ def test_the_table_fits_a_terminal_of_80_columns() -> None:
         "shop_worker.1  3        crashed 19 times, exit 1, 7 s ago",
         "    KeyError",
     ]
+
+
+def test_a_cron_job_without_replicas_is_called_suspended_until_it_is_scaled_up(
+    served: ServedSimulation, tmp_path: Path
+) -> None:
+    def release(image: str) -> str:
+        report = {"image": image, "x-raftyard": {"mode": "cron", "schedule": "0 3 1 6 *"}}
+        (tmp_path / "compose.yaml").write_text(json.dumps({"name": "shop", "services": {"report": report}}))
+        return served.run("up", "-f", str(tmp_path / "compose.yaml")).output
+
+    release("app:1")
+    served.run("scale", "shop_report=0")
+    assert "suspended, because it is scaled to 0" in release("app:2")
+    assert list_rows(served) == {"report.1": "suspended it is scaled to 0"}
+    assert "shop_report is suspended." in served.run("status").stdout
+
+    served.run("scale", "shop_report=1")
+    assert "runs on schedule" in release("app:3")
+    assert list_rows(served) == {"report.1": "scheduled"}
+    assert "suspended" not in served.run("status").stdout

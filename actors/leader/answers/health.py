@@ -79,6 +79,7 @@ def _summarize_activity(state: ClusterState) -> Activity:
         "nodes": len(state.nodes()),
         "is_simulated": not state.node_table().has_real,
         "closed": [node.name for node in state.nodes() if node.availability != "active"],
+        "suspended": [record.name for record in services if record.spec.is_cron and not record.spec.replicas],
         "domains": _count_served_domains(state),
         "volumes": _count_volumes_with_backups(state),
     }

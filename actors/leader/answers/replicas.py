@@ -59,6 +59,9 @@ class _ServiceReplicas:
         self._expected = record.replicas
         if record.is_stopped or (record.spec.is_cron and not record.replicas):
             self._expected = 1 if record.spec.is_global else record.spec.replicas
+        self._is_suspended = record.spec.is_cron and not record.spec.replicas
+        if self._is_suspended:
+            self._expected = max(self._expected, 1)
         present = self._tasks if record.is_stopped else record.placed + record.lost
         self.count = self._tasks + max(0, self._expected - present)
 
@@ -110,6 +113,8 @@ class _ServiceReplicas:
         row = self._begin_row(slot, past.version if past and has_ended else record.template)
         if record.is_stopped:
             return row | {"state": "stopped", "age_s": self._stopped_for_s}
+        if self._is_suspended:
+            return row | {"state": "suspended", "reason": "it is scaled to 0"}
         if slot in record.stopped_slots:
             return row | {"state": "stopped", "age_s": None if past is None else self._age_s(past)}
         if past is not None and "last_end" in row and (slot in self._final_slots or slot in self._delayed_slots):
