@@ -86,3 +86,69 @@ def test_any_number_of_other_paths_neither_hides_a_broken_one_nor_adds_to_it() -
             answer(paths, 200, range(second, second + 1), path=other)
             answer(paths, 500, range(second, second + 1), path=-other)
     assert paths.list_broken(NEW, 40) == [BrokenPath(40, 1, 2)]
+
+
+HOME, ABOUT, LOGO = 2, 3, 4
+
+
+def visit(paths: BrokenPaths, times_s: range, statuses: dict[int, int]) -> None:
+    for at_s in times_s:
+        for path, status in statuses.items():
+            answer(paths, status, range(at_s, at_s + 1), path=path)
+
+
+def working_site() -> BrokenPaths:
+    paths = BrokenPaths()
+    visit(paths, range(1), dict.fromkeys([CHECKOUT, HOME, ABOUT, LOGO], 200))
+    return paths
+
+
+@pytest.mark.parametrize(
+    "outage",
+    [
+        pytest.param([(range(1, 60), {HOME: 500, ABOUT: 500})], id="all pages fail"),
+        pytest.param([(range(1, 60), {HOME: 500, ABOUT: 500, LOGO: 200})], id="static files work"),
+        pytest.param([(range(1, 60), {ABOUT: 500}), (range(60, 61), {HOME: 500})], id="one late visit"),
+        pytest.param([(range(1, 9), {ABOUT: 500, HOME: 200}), (range(9, 60), {ABOUT: 500, HOME: 500})], id="gradual"),
+        pytest.param([(range(1, 60), {ABOUT: 500, CHECKOUT: 500})], id="the next path had no visit"),
+    ],
+)
+def test_the_end_of_an_outage_leaves_no_alarm(outage: list[tuple[range, dict[int, int]]]) -> None:
+    paths = working_site()
+    for times_s, statuses in outage:
+        visit(paths, times_s, statuses)
+    assert paths.list_broken(NEW, 61)
+    visit(paths, range(61, 62), {HOME: 200})
+    assert not paths.list_broken(NEW, 62)
+
+
+def test_a_path_that_stays_broken_after_an_outage_is_reported_again() -> None:
+    paths = working_site()
+    visit(paths, range(1, 60), {HOME: 500, CHECKOUT: 500})
+    for other in range(10, 2 * MAX_KNOWN_PATHS + 11):
+        answer(paths, 200, range(60, 61), path=other)
+        answer(paths, 500, range(60, 61))
+    visit(paths, range(60, 100), {HOME: 200, CHECKOUT: 500})
+    assert len(paths.list_broken(NEW, 100)) == 1
+
+
+def test_a_path_that_was_broken_before_an_outage_stays_reported() -> None:
+    paths = working_site()
+    visit(paths, range(1, 60), {HOME: 200, CHECKOUT: 500})
+    visit(paths, range(60, 120), {HOME: 500, ABOUT: 500, CHECKOUT: 500})
+    visit(paths, range(120, 121), {HOME: 200})
+    assert [path.errors for path in paths.list_broken(NEW, 121)] == [119]
+
+
+def test_the_occasional_errors_of_another_path_do_not_hide_a_broken_one() -> None:
+    paths = working_site()
+    for at_s in range(1, 60, 3):
+        visit(paths, range(at_s, at_s + 1), {HOME: 500, CHECKOUT: 500})
+        visit(paths, range(at_s + 1, at_s + 3), {HOME: 200, CHECKOUT: 500})
+    assert paths.list_broken(NEW, 60)
+
+
+def test_two_broken_paths_are_reported_while_others_work() -> None:
+    paths = working_site()
+    visit(paths, range(1, 60), {ABOUT: 500, CHECKOUT: 500, HOME: 200})
+    assert len(paths.list_broken(NEW, 60)) == 2
