@@ -21,6 +21,7 @@ UPGRADED = b"HTTP/1.1 101"
 END_OF_HEADERS = b"\r\n\r\n"
 _LAST_CHUNK = re.compile(rb"(\A|\n)0{1,8}\r\n\r\n\Z")
 _INTERIM = re.compile(rb"HTTP/1\.\d 1(?!01)\d\d ")
+_EARLY_HINTS = re.compile(rb"HTTP/1\.\d 103 ")
 _WITHOUT_BODY = re.compile(rb"HTTP/1\.\d (204|304) ")
 _LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d+)", re.IGNORECASE)
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[^\r]*chunked", re.IGNORECASE)
@@ -37,6 +38,19 @@ def skip_interim_answers(buffer: bytearray, size: int) -> int:
             return size
         start = end + len(END_OF_HEADERS)
     return start
+
+
+def drop_interim_answers(buffer: bytearray, size: int) -> int:
+    """Remove the interim answers that no client waits for, and return the new size. HAProxy before 3.2 cuts off a large
+    answer that it reads together with an interim one. Early hints are also removed if they arrive alone, because the
+    page could catch up with them."""
+    start = skip_interim_answers(buffer, size)
+    if start == size:
+        start = 0
+        while _EARLY_HINTS.match(buffer, start, size) and (end := buffer.find(END_OF_HEADERS, start, size)) >= 0:
+            start = end + len(END_OF_HEADERS)
+    buffer[: size - start] = buffer[start:size]
+    return size - start
 
 
 def is_unfinished(question: bytes, head: bytes | bytearray, received: int, end: bytes | bytearray) -> bool | None:

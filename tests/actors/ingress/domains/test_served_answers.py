@@ -28,10 +28,18 @@ ODD = 'it\'s  "50%" #1: $HOME ${HOME} \\ \\n %[src] %ci {x} CONTROL'
 HEADERS = {"Strict-Transport-Security": "max-age=60; preload", "X-Odd": ODD, "Server": "shop"}
 LONG = {"Content-Security-Policy": "x" * (MAX_HEADER_BYTES - 30)}
 PAGE = f"<h1>{ODD}</h1>\r\n# route \nbackend x\n\u2028\x85ü".encode().ljust(MAX_PAGE_BYTES, b"!")
+PRIVATE = {"Cache-Control": "Private, max-age=60", "CDN-Cache-Control": "max-age=70", "Expires": "Friday"}
 ALL = {"compress": True, "headers": HEADERS, "unavailable_page": PAGE.decode()}
 ROUTES: dict[str, tuple[str, dict[str, Any]]] = {
     "plain.test": ("web", {}),
     "headers.test": ("web", {"headers": HEADERS | {"Cache-Control": "max-age=60"}}),
+    "private.test": ("web", {"headers": PRIVATE}),
+    "unstored.test": ("web", {"headers": {"Cache-Control": "no-store"}}),
+    "mixed.test": ("mixed", {}),
+    "mixed-headers.test": ("mixed", {"headers": {"Cache-Control": "public, max-age=60, immutable"}}),
+    "mixed-private.test": ("mixed", {"headers": PRIVATE, "compress": True}),
+    "mixed-sticky.test": ("mixed", {"headers": PRIVATE, "sticky": True}),
+    "mixed-unstored.test": ("mixed", {"headers": {"Cache-Control": "no-store"}}),
     "long.test": ("web", {"headers": LONG}),
     "all.test": ("web", ALL),
     "sticky.test": ("web", ALL | {"sticky": True}),
@@ -51,15 +59,23 @@ TEXT = b"a line of text\n" * 20_000
 
 
 class Handler(BaseHTTPRequestHandler):
-    """The path is the status, the length of the answer, and its type. A stream waits for `resumes` after each piece."""
+    """The path is the status, the length of the answer, and its type. A stream waits for `resumes` after each piece.
+    The query is a header of the answer, or `hints`."""
 
     protocol_version = "HTTP/1.1"
     wbufsize = 1 << 20  # so that the headers arrive together with a full buffer of the body
     resumes = Semaphore(0)
 
     def do_GET(self) -> None:
-        status, length, kind = self.path[1:].split("/", 2)
+        path, _, query = self.path.partition("?")
+        status, length, kind = path[1:].split("/", 2)
+        if query.startswith("hints"):
+            self.wfile.write(b"HTTP/1.1 103 Early Hints\r\nLink: </a.css>; rel=preload\r\n\r\n" * 2)
+        if query == "hints-first":
+            self.wfile.flush()
         self.send_response(int(status))
+        if ":" in query:
+            self.send_header(*query.split(":"))
         self.send_header("Content-Type", kind)
         if length != "stream":
             self.send_header("Content-Length", length)
@@ -98,10 +114,12 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     refusing.stop()
     (shop.folder / "replica.pem").write_text(shop.certificates["plain.test"])
     tls.load_cert_chain(shop.folder / "replica.pem")
-    with replica() as web, replica(tls) as secure, socket.socket() as closed:
+    with replica() as web, replica() as newer, replica(tls) as secure, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         named = replace(published(web), names=((web, "web.1"),))
-        ports = named, published(secure, service="secure"), published(refusing.backend, service="refusing")
+        mixed = replace(published(web, newer, service="mixed"), versions=((web, 7, 1), (newer, 7, 2)))
+        mixed = replace(mixed, names=((web, "mixed.1"), (newer, "mixed.2")))
+        ports = named, mixed, published(secure, service="secure"), published(refusing.backend, service="refusing")
         try:
             numbers = {port.service: port.number for port in shop.proxy.serve(ports, True).ports}
             numbers |= {"": 0, "closed": closed.getsockname()[1]}
@@ -198,10 +216,61 @@ def test_the_longest_headers_fit_beside_a_large_answer(shop: Shop) -> None:
         assert answer.read() == TEXT
 
 
-def test_browsers_are_not_told_to_keep_server_errors(shop: Shop) -> None:
-    for status, expected in ((200, "max-age=60"), (500, None)):
-        with ask(shop, "headers.test", f"/{status}/2/text/html") as answer:
-            assert answer.headers["Cache-Control"] == expected
+@pytest.mark.parametrize(
+    ("domain", "status", "own", "expected"),
+    [
+        ("plain.test", 200, "max-age=9", "max-age=9"),
+        ("headers.test", 200, "no-cache", "max-age=60"),
+        ("headers.test", 304, "", "max-age=60"),
+        ("headers.test", 404, "", ""),
+        ("headers.test", 500, "no-store", "no-store"),
+        ("private.test", 200, "", "Private, max-age=60"),
+        ("private.test", 404, "", "private"),
+        ("private.test", 500, "no-store", "no-store, private"),
+        ("unstored.test", 500, "max-age=9", "no-store"),
+        ("mixed.test", 200, "", "no-cache"),
+        ("mixed.test", 200, "private,max-age=9", "no-cache, private,max-age=9"),
+        ("mixed-headers.test", 200, "max-age=9", "no-cache"),
+        ("mixed-headers.test", 404, "max-age=9", "no-cache, max-age=9"),
+        ("mixed-private.test", 200, "public", "no-cache, private"),
+        ("mixed-sticky.test", 200, "public", "no-cache, private"),
+        ("mixed-unstored.test", 200, "max-age=9", "no-store"),
+    ],
+)
+def test_caches_keep_neither_errors_nor_what_may_be_the_wrong_version(
+    shop: Shop, domain: str, status: int, own: str, expected: str
+) -> None:
+    with ask(shop, domain, f"/{status}/0/text/css" + (own and f"?Cache-Control:{own}")) as answer:
+        assert ", ".join(answer.headers.get_all("Cache-Control", ())) == expected
+
+
+@pytest.mark.parametrize(
+    ("domain", "path", "expected"),
+    [
+        ("private.test", "/200/2/text/css", "max-age=70"),
+        ("private.test", "/404/2/text/css", None),
+        ("mixed-private.test", "/200/2/text/css", "no-cache"),
+        ("plain.test", "/200/2/text/css?CDN-Cache-Control:max-age=9", "max-age=9"),
+        ("mixed.test", f"/200/{len(TEXT)}/text/css?CDN-Cache-Control:max-age=9", None),
+        ("mixed.test", "/200/2/text/css?CDN-Cache-Control:no-store", "no-store"),
+    ],
+)
+def test_neither_do_cdns(shop: Shop, domain: str, path: str, expected: str | None) -> None:
+    with ask(shop, domain, path) as answer:
+        assert answer.headers["CDN-Cache-Control"] == expected
+        assert answer.status == 200 or "Expires" not in answer.headers
+        assert answer.read() == TEXT[: int(path.split("/")[2])]
+
+
+@pytest.mark.parametrize("domain", ["plain.test", "all.test", "sticky.test", "mixed.test"])
+@pytest.mark.parametrize("query", ["hints", "hints-first"])
+@pytest.mark.parametrize("protocol", ["--http1.1", "--http2"])
+def test_a_page_that_follows_early_hints_arrives_whole(shop: Shop, domain: str, query: str, protocol: str) -> None:
+    page = shop.folder / "page"
+    path = f"/200/{len(TEXT)}/text/html?{query}"
+    for _ in range(3):
+        assert shop.curl(domain, path, options=f"{protocol} --compressed -o {page}") == [200]
+        assert page.read_bytes() == TEXT
 
 
 @pytest.mark.parametrize("domain", [name for name in ROUTES if name.startswith(("stopped", "refusing", "closed"))])
