@@ -18,7 +18,7 @@ import msgspec
 from ..parsing.compose.pre_start import omit_inherited
 from ..parsing.compose.profiles import INACTIVE, NONE_ENABLED, record_choice
 from ..storage.text_files import decoded
-from .binds import binds_in, relative_sources
+from .binds import Bind, binds_in, relative_sources
 from .docker_compose import (
     COMPLETE,
     DockerCompose,
@@ -83,6 +83,11 @@ class Loaded(msgspec.Struct, frozen=True, kw_only=True):
     unset: tuple[str, ...] = ()
     """The variables that are empty because they are not set."""
     copied: tuple[CopiedFile, ...] = ()
+
+    def list_project_binds(self, folder: Path) -> list[Bind]:
+        """List the mounts of relative paths, and of other paths in the project's folder."""
+        binds = binds_in(self.document)
+        return [bind for bind in binds if bind.source in self.relative or Path(bind.source).is_relative_to(folder)]
 
 
 def load(sources: Sources, stack: str) -> Loaded:

@@ -127,6 +127,8 @@ class ServiceSummary(TypedDict):
     given_up: int
     """Replicas that have ended and will not be restarted, according to the restart policy."""
     spec: Spec
+    replica_version: NotRequired[int]
+    """The version of its replicas, if later versions have only changed what needs no new ones."""
     version_age_s: NotRequired[float]
     """The time since this version was set. Unknown after an automatic rollback."""
     version_author: NotRequired[str]

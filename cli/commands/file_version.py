@@ -29,7 +29,7 @@ def read_image_and_variables(client: Client, service: Mapping[str, Any]) -> dict
     and RaftyardError."""
     stack, sources = service["stack"], stated_sources()
     deployment = Deployment(sources=sources, name=stack, is_up=True, choice=_choose_only(service))
-    document, _ = read_project(client, deployment, deployed_services(client, stack), echo_note)
+    document = read_project(client, deployment, deployed_services(client, stack), echo_note).document
     with naming(sources.label, sources):
         client.ask("POST", "plan", {"stack": {"name": stack, "document": document}})  # It fails if `up` would.
     read = read_stack(stack, document)

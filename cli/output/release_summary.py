@@ -34,13 +34,20 @@ def _describe_change(before: ServiceSummary | None, after: ServiceSummary, field
     if before is None:
         return "created"
     if fields and not _is_only_scaled(before, after):
-        return f"updated: {fields}"
+        return f"updated: {fields}{_describe_kept_replicas(before, after)}"
     if before["replicas"] != after["replicas"] and not before.get("is_stopped"):
         return f"scaled to {after['replicas']}"
     if before["version"] != after["version"]:
         is_same = (before["spec"], before.get("pinned_image")) == (after["spec"], after.get("pinned_image"))
-        return "restarted" if is_same else "updated"
+        return "restarted" if is_same else f"updated{_describe_kept_replicas(before, after)}"
     return "started" if before["running"] + before["completed"] < after["running"] + after["completed"] else ""
+
+
+def _describe_kept_replicas(before: ServiceSummary, after: ServiceSummary) -> str:
+    """Say so if an update has restarted nothing, because users expect that it loads edited files."""
+    if not before["running"] or after.get("replica_version") != before.get("replica_version", before["version"]):
+        return ""
+    return f"; it keeps its {'containers' if after.get('runtime') == 'container' else 'replicas'}"
 
 
 def _is_only_scaled(before: ServiceSummary, after: ServiceSummary) -> bool:

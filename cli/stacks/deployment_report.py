@@ -25,6 +25,7 @@ from ..output.tables import SERVICES
 from ..wrapping import echo_wrapped, terminal_width
 from .dangers import echo_dangers
 from .deployment_request import Deployment, ServerFacts
+from .edit_notes import echo_edited_settings
 from .file_messages import echo_note, echo_warnings
 from .host_firewall import HostFirewall
 from .missing_settings import describe_missing_settings
@@ -51,13 +52,25 @@ def report_deployment(
     if deployment.is_waiting:
         monitor_s = deployment.max_monitor_s
         wait = partial(follow, client, deployed, deployment.timeout_s, max_monitor_s=monitor_s, is_new=notes.is_new)
-    if deployment.is_json:
-        _report_as_json(client, deployed, wait)
-        return
+    try:
+        if deployment.is_json:
+            _report_as_json(client, deployed, wait)
+        elif deployment.is_up:
+            _report_up(client, deployment, facts, deployed, notes, wait)
+        else:
+            _report_stack_deploy(client, deployment, deployed, notes, wait)
+    finally:
+        # This comes last, where it is seen. It may also explain a failure.
+        replaced = [service["name"] for service in deployed["services"] if wait is None and _is_updating(service)]
+        echo_edited_settings(client, facts.engine, deployment, deployed, notes, replaced)
+    if deployment.is_up and not deployment.is_json:
+        notes.store(client, deployed)
+
+
+def _report_stack_deploy(
+    client: Client, deployment: Deployment, deployed: StackDetail, notes: Notes, wait: Wait | None
+) -> None:
     echo_warnings(deployed["warnings"], deployment.sources.label, notes.tell)
-    if deployment.is_up:
-        _report_up(client, deployment, facts, deployed, notes, wait)
-        return
     click.echo(f"stack {deployment.name} deployed, version {deployed['version']}")
     if wait is None:
         _echo_services(deployed)
@@ -78,6 +91,7 @@ def _report_up(
     client: Client, deployment: Deployment, facts: ServerFacts, deployed: StackDetail, notes: Notes, wait: Wait | None
 ) -> None:
     """Print the progress and the notes of `up`. After a change, it ends with a line for each changed service."""
+    echo_warnings(deployed["warnings"], deployment.sources.label, notes.tell)
     name, before = deployment.name, facts.stack
     number = f"release {deployed['release']}" if "release" in deployed else f"version {deployed['version']}"
     verdicts: list[RolloutView] = []
@@ -98,7 +112,6 @@ def _report_up(
     after = find_stack(client, name) or deployed
     for note in describe_differences(after, deployed.get("notes", ())):
         notes.tell(note)
-    notes.store(client, deployed)
     _warn_of_rejected_images(after)
     if before is not None:
         _name_uncertain_jobs(before, deployed, after)
@@ -200,6 +213,10 @@ def _is_up_to_date(client: Client, deployment: Deployment, before: StackDetail, 
 
 def _is_checking_image(service: ServiceSummary) -> bool:
     return "image_check" in service and service["image_check"]["state"] == "checking"
+
+
+def _is_updating(service: ServiceSummary) -> bool:
+    return "update" in service and service["update"]["state"] == "updating"
 
 
 def _is_settled(service: ServiceSummary) -> bool:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
+from raftyard.actors.projects.binds import Bind
 from raftyard.actors.projects.sources import Sources
 from raftyard.projects.service_choice import ALL_SERVICES, ServiceChoice
 
@@ -41,6 +42,8 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     rolls_back_on_failure: bool = False
     is_json: bool = False
     has_shown_dangers: bool = False
+    project_binds: tuple[Bind, ...] = ()
+    """The project's paths that are mounted in place, once its files have been read."""
 
 
 class ServerFacts(NamedTuple):

@@ -30,9 +30,16 @@ class Notes:
 
     def is_new(self, note: str) -> bool:
         """Record that a note applies to this deployment, and return whether it is new and has to be printed."""
-        digest = sha256(note.encode(errors="replace")).hexdigest()[:12]
-        self._digests[digest] = None
-        return digest not in self._known
+        self.remember(note)
+        return not self.is_known(note)
+
+    def remember(self, fact: str) -> None:
+        """Record a note, or another fact that the next deployment should know."""
+        self._digests[_make_digest(fact)] = None
+
+    def is_known(self, fact: str) -> bool:
+        """Check whether the last successful deployment has recorded this."""
+        return _make_digest(fact) in self._known
 
     def tell(self, note: str) -> None:
         """Print a note if it is new, and only once."""
@@ -47,3 +54,7 @@ class Notes:
         if deployed.get("shown_notes", digests) != digests:
             with suppress(RaftyardError):
                 client.ask("PUT", f"stacks/{deployed['name']}/notes", {"digests": digests})
+
+
+def _make_digest(fact: str) -> str:
+    return sha256(fact.encode(errors="replace")).hexdigest()[:12]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import click
@@ -27,9 +27,16 @@ NODES_SHOWN = 20
 
 
 def echo_plan(
-    client: Client, body: dict[str, Any], is_json: bool, label: str = "", *, will_grant: bool = False
+    client: Client,
+    body: dict[str, Any],
+    is_json: bool,
+    label: str = "",
+    *,
+    will_grant: bool = False,
+    then: Callable[[dict[str, Any]], None] = lambda planned: None,
 ) -> None:
-    """Print the plan for a request. `label` names its files. Raises Exit if more replicas would wait."""
+    """Print the plan for a request. `label` names its files, and `then` may print more about the plan. Raises Exit if
+    more replicas would wait."""
     with naming(label):
         planned = client.ask("POST", "plan", body)
     if will_grant:
@@ -44,6 +51,7 @@ def echo_plan(
             click.echo(describe_missing_settings(missing))
         echo_dangers(planned.get("dangers", ()), err=False)
         finish(client, planned)
+    then(planned)
     if planned["summary"]["waits"] > planned["summary"]["waited"]:
         raise click.exceptions.Exit(WAITS)
 

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
 
 import click
 
 from raftyard.actors.projects.needs import Need
 from raftyard.actors.storage.installed_paths import COMMAND
 from raftyard.api.client import Client
-from raftyard.projects.document import compose_document
+from raftyard.projects.document import PreparedProject, compose_document
 from raftyard.projects.options import AccessOptions
 from raftyard.projects.server_facts import DeployedServices
 
@@ -27,8 +26,8 @@ def read_project(
     tell: Callable[[str], None],
     *,
     is_preview: bool = False,
-) -> tuple[dict[str, Any], Mapping[str, str]]:
-    """Return the document for the server, and the directories to import, by volume. Raises Failed and RaftyardError."""
+) -> PreparedProject:
+    """Prepare the project for the server. Raises Failed and RaftyardError."""
     given = click.get_current_context().params
     sources = deployment.sources._replace(url=deployment.sources.url or given.get("url") or "")
     options = AccessOptions(

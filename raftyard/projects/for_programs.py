@@ -43,7 +43,7 @@ def read_for_program(
         engine = find_local_engine(client) if access.is_up else None
         if engine is not None:
             _refuse_takeover(engine, name)
-        document, _ = compose_document(client, sources, name, access, deployed_services(client, name), build=True)
+        document = compose_document(client, sources, name, access, deployed_services(client, name), build=True).document
         if access.is_up:
             document[COMPOSE_LABELS] = find_compose_labels(sources, name) if engine else {}
     except WrongFile as error:

@@ -37,7 +37,7 @@ def note_job_inputs(client: Client, sources: Sources, stack: str, loaded: Loaded
     if choice.names:
         document.setdefault(FINDINGS, {})["named"] = [*choice.names]
     binds = binds_in(document)
-    mounted = [bind for bind in binds if bind.source in loaded.relative or Path(bind.source).is_relative_to(folder)]
+    mounted = loaded.list_project_binds(folder)
     specs = read_specs(stack, document) if mounted else {}
     jobs = _list_awaited_jobs(stack, specs, choice)
     mounted = [bind for bind in mounted if bind.service in jobs]

@@ -19,7 +19,7 @@ MAX_FILES = 100
 """How many files of each mounted directory are read. That covers settings, and keeps `up` from reading a database."""
 MAX_FILE_BYTES = 100_000
 MAX_NOTED = 1_000
-_SETTINGS = (".cf", ".cfg", ".cnf", ".conf", ".env", ".ini", ".toml", ".yaml", ".yml", "Caddyfile")
+SETTINGS_ENDINGS = (".cf", ".cfg", ".cnf", ".conf", ".env", ".ini", ".toml", ".yaml", ".yml", "Caddyfile")
 
 
 def note_trusted_ranges(client: Client, document: dict[str, Any]) -> None:
@@ -39,7 +39,7 @@ def read_mounted_settings(source: str) -> Iterator[tuple[str, str]]:
     """Yield the path and the text of a mounted file, or of the settings at the top of a mounted directory."""
     paths = [source]
     with suppress(OSError, ValueError), os.scandir(source) as entries:
-        paths = sorted([entry.path for entry in islice(entries, MAX_FILES) if entry.name.endswith(_SETTINGS)])
+        paths = sorted([entry.path for entry in islice(entries, MAX_FILES) if entry.name.endswith(SETTINGS_ENDINGS)])
     # The files of the kernel have no size, and may block.
     for path in [path for path in paths if os.path.isfile(path) and os.path.getsize(path)]:
         with suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:

@@ -161,6 +161,17 @@ def test_a_good_up_ends_with_a_line_for_each_changed_service(shop):
     assert changes == {"new": "created", "old": "removed", "web": "updated: image app:2", "worker": "scaled to 2"}
 
 
+def test_up_says_if_an_updated_service_keeps_its_containers(shop):
+    def summarize(**web):
+        shop.write(web=QUICK | web, db=QUICK)
+        return shop.run("up").stdout.splitlines()[-1]
+
+    summarize()
+    assert summarize(depends_on=["db"]) == "web  updated: depends_on; it keeps its containers"
+    assert summarize() == "web  updated: depends_on; it keeps its containers"
+    assert summarize(image="app:2") == "web  updated: image app:2"
+
+
 def test_the_notice_about_a_rolled_back_update_ends_with_the_next_release(shop):
     shop.write(web=QUICK, worker=QUICK)
     assert "stack shop deployed, release 1" in shop.run("up --no-wait").stdout
