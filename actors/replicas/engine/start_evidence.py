@@ -1,6 +1,6 @@
 """Collects the evidence that replicas have started, which `state/services/starts/evidence.py` records.
 
-For a site, that is the port of its domain. For a database, any port will do that others can reach:
+For a site, that is the port of its domain. For a database or backend, any port will do that others can reach:
 the images of databases import their dumps with a temporary server that has none, but can pass a health check.
 """
 
@@ -19,7 +19,7 @@ from ..engine_messages import CallResult
 from ..listing import Listing
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
-from .listening import ListeningReplicas
+from .listening import MAX_START_S, ListeningReplicas
 
 MAX_FIRST_START_S = 3_600.0
 """A database that has run for this long without opening a port is assumed to need none, as when its clients use a Unix
@@ -30,19 +30,19 @@ _MIN_PAUSE_S, _MAX_PAUSE_S, _PAUSE_SHARE = 0.1, 5.0, 0.05
 """The time between two checks is this share of the replica's age, within these bounds."""
 
 
-class _CheckDatabase(Message, frozen=True, kw_only=True, gc=False):
+class _CheckSockets(Message, frozen=True, kw_only=True, gc=False):
     """The Engine's timer for checking the sockets of this replica again."""
 
     id: str
 
 
-class _DatabaseStart(msgspec.Struct, kw_only=True):
+class _Start(msgspec.Struct, kw_only=True):
     began_ns: int
     are_sockets_visible: bool = False
 
 
 class StartEvidence:
-    """The part of an Engine that watches sites and databases until they listen."""
+    """The part of an Engine that watches sites, databases and backends until they listen."""
 
     def __init__(
         self,
@@ -57,24 +57,24 @@ class StartEvidence:
         self._calls = calls
         self._refresh = refresh
         self._listening = listening
-        self._starting: dict[str, _DatabaseStart] = {}
-        """The databases that are being watched, by the engine's ID."""
+        self._starting: dict[str, _Start] = {}
+        """The databases and backends that are being watched, by the engine's ID."""
 
     def receive(self, message: object) -> bool:
         """Handle its own timer. Returns False for all other messages."""
-        if isinstance(message, _CheckDatabase):
+        if isinstance(message, _CheckSockets):
             self._check(message.id)
-        return isinstance(message, _CheckDatabase)
+        return isinstance(message, _CheckSockets)
 
     def listed(self, listing: Listing) -> None:
-        """Begin to watch the databases that have started."""
+        """Begin to watch the databases and backends that have started."""
         for id, seen in self._table.running.items():
             if id not in self._starting and self._is_awaited(seen):
-                self._starting[id] = _DatabaseStart(began_ns=self._context.now_ns())
+                self._starting[id] = _Start(began_ns=self._context.now_ns())
                 self._check(id)
 
     def list_listeners(self, replicas: Iterable[DesiredReplica]) -> Iterator[Listener]:
-        """List the sites and databases that listen."""
+        """List the sites, databases and backends that listen."""
         for wanted in replicas:
             if not (wanted.domain_ports or _is_watched(wanted)):
                 continue
@@ -100,11 +100,11 @@ class StartEvidence:
             if not result.problem and self._is_awaited(seen):
                 self._note_check(seen, start, result.value, age_s)
             pause_s = min(max(_MIN_PAUSE_S, age_s * _PAUSE_SHARE), _MAX_PAUSE_S)
-            self._context.after(pause_s, _CheckDatabase(id=id))
+            self._context.after(pause_s, _CheckSockets(id=id))
 
         self._calls.run(Runtime.check_ports, seen, (), 0, lane="ports", then=done)
 
-    def _note_check(self, seen: ObservedReplica, start: _DatabaseStart, check: PortCheck, age_s: float) -> None:
+    def _note_check(self, seen: ObservedReplica, start: _Start, check: PortCheck, age_s: float) -> None:
         if _has_started(self._table.wanted[seen.key], start, check, age_s):
             tracked = self._table.tracked[seen.key]
             tracked.has_listened = True
@@ -113,13 +113,15 @@ class StartEvidence:
 
 
 def _is_watched(wanted: DesiredReplica) -> bool:
-    return wanted.is_first_start or bool(wanted.database_port)
+    return wanted.is_first_start or bool(wanted.database_port or wanted.backend_port)
 
 
-def _has_started(wanted: DesiredReplica, start: _DatabaseStart, check: PortCheck, age_s: float) -> bool:
+def _has_started(wanted: DesiredReplica, start: _Start, check: PortCheck, age_s: float) -> bool:
     if check.has_any_port is None:
         # Sockets that were visible before have gone with their process.
         return age_s >= UNSEEN_START_S and not start.are_sockets_visible
     start.are_sockets_visible = True
-    needs_no_port = wanted.database_port != "required" and age_s >= MAX_FIRST_START_S
-    return check.has_any_port or needs_no_port
+    if check.has_any_port or "required" in (wanted.database_port, wanted.backend_port):
+        return check.has_any_port
+    # It may need no port at all.
+    return age_s >= (MAX_START_S if wanted.backend_port else MAX_FIRST_START_S)

@@ -1,14 +1,15 @@
 """Records whether the current version of a service works.
 
 A version has worked once its update is complete, a job once it has completed, and a new service once it runs. A site
-also has to have listened (`evidence.py`). Later trouble does not count against it, unless its replicas have kept
-crashing since its start.
+also has to have listened (`evidence.py`), and must not serve nobody (`serves_nobody.py`). Later trouble does not count
+against it, unless its replicas have kept crashing since its start.
 
 A version that has nothing to run holds nothing up, and a rollback can return to it. It is judged once it runs.
 """
 
 from __future__ import annotations
 
+import math
 from statistics import median_low
 
 from msgspec.structs import replace
@@ -22,6 +23,7 @@ from ..tables.services import Service, has_finished
 from ..values.releases import Progress, Runs, Version
 from ..values.task_states import TaskState
 from . import served
+from .serves_nobody import Stage, read_stage
 from .starts import evidence
 
 CRASHES = 3
@@ -37,7 +39,19 @@ def observe_version(tables: ClusterTables, service: Service, version: Version) -
     runs = _observe_runs(tables, service, version.runs, tables.clock_ms)
     if tables.rules < Rules.SUCCESS_NEEDS_EVIDENCE:
         return replace(version, progress=_advance_progress(tables, service, version), runs=runs)
-    return replace(_observe_evidence(tables, service, version), runs=runs)
+    observed = _observe_evidence(tables, service, version)
+    if stage := read_stage(service):
+        observed = _without_success(version, observed, stage)
+    return replace(observed, runs=runs)
+
+
+def _without_success(before: Version, observed: Version, stage: Stage) -> Version:
+    """Keep a version that serves nobody from counting as worked."""
+    if stage == "confirmed":
+        return replace(observed, progress="failed", trial="")
+    if observed.progress != "worked":
+        return observed
+    return replace(observed, progress="failed" if before.progress == "failed" else "pending", trial="")
 
 
 def _observe_evidence(tables: ClusterTables, service: Service, version: Version) -> Version:
@@ -133,6 +147,18 @@ def _observe_runs(tables: ClusterTables, service: Service, runs: Runs, now_ms: i
 def _has_lasted(duration_ms: int, runs: Runs) -> bool:
     needed_ms = max(MIN_LASTING_MS, LASTING_FACTOR * median_low(runs.durations_ms))
     return duration_ms >= min(needed_ms, MAX_LASTING_MS)
+
+
+def measure_version_age_s(tables: ClusterTables, service: Service, now_ms: int) -> float:
+    """Return how long ago the current version first started. That is 0 before its start, and infinite if it is unknown.
+    Restarts do not count."""
+    version = _find_current(tables, service)
+    if version is None or service.spec.is_job or not evidence.is_real(tables, service):
+        return math.inf
+    runs = _observe_runs(tables, service, version.runs, now_ms)
+    if runs.started_ms is None:
+        return math.inf if runs.has_lasted or runs.crashes else 0.0
+    return (now_ms - runs.started_ms) / 1_000
 
 
 def record_outcome(tables: ClusterTables, service: Service) -> None:

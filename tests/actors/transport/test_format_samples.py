@@ -69,3 +69,14 @@ def test_a_call_that_scales_data_has_the_outcome_that_the_sessions_of_version_0_
     answer = machine.apply(shop.index + 1, c.encode(c.SubmitCall(call=call)))
 
     assert msgspec.msgpack.encode(answer) == stored
+
+
+def test_a_snapshot_of_version_0_9_knows_that_a_version_serves_nobody_until_an_entry_ends_that():
+    state = ClusterState()
+    state.restore(b64decode(Path(__file__).with_name("recorded_serves_nobody.base64").read_text()))
+    web = state.service_table().known("web")
+    assert web.serves_nobody.failure == "the new version answered 5 of 5 requests with errors"
+
+    state.apply(8, 1, c.decode(b"\x97\xaerecord-serving\xa3web\x01\x07\xc2\xa0\xc2"))
+
+    assert web.serves_nobody is None

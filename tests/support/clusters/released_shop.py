@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from concurrent.futures import Future
 from contextlib import contextmanager
 from functools import partial
 from typing import Any
@@ -53,8 +54,13 @@ class ReleasedShop:
         self._requests = {host.id: OpenRequests() for host in self.hosts}
         self._first_visit_s: dict[tuple[str, int], float] = {}
         """By the host and port of each replica."""
+        self.page_statuses: dict[int, int] = {}
+        """By release: what its front page answers, unless its flaw decides that."""
+        self.page_requests: list[int] = []
+        """The release of each replica whose front page was requested."""
         for host in self.hosts:
             host.proxy.traffic = partial(self._take_traffic, host)
+            host.proxy.request_page = partial(self._request_page, host)
 
     def services(self, release: int, flaw: str = "") -> dict[str, Any]:
         def service(name: str, **simulate: Any) -> dict[str, Any]:
@@ -145,6 +151,19 @@ class ReleasedShop:
         running = [replica for replica in host.engine.seen() if replica.state == "running"]
         addresses = [(replica.address, port) for replica in running for _, port in replica.ports]
         return {key: self._requests[host.id].take_counts(self.sim.now, addresses) for key in _of_web(host.proxy.served)}
+
+    def _request_page(self, host: Any, backend: Any, _: Any) -> Future[int | None]:
+        ids = [replica.id for replica in host.engine.seen() if backend.port in dict(replica.ports).values()]
+        releases = [
+            release for there, replica, _, release in self._list_replicas() if there is host and replica.id in ids
+        ]
+        status: Future[int | None] = Future()
+        for release in releases[:1]:
+            self.page_requests.append(release)
+            status.set_result(self.page_statuses.get(release, 500 if self.flaws.get(release) == "errors" else 200))
+        if not releases:
+            status.set_result(None)
+        return status
 
     def _note_starts(self) -> None:
         for host, replica, service, release in self._list_replicas():

@@ -1,0 +1,73 @@
+"""Turns the judgement of a new version into the commands that fail, hold or record it."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ...errors import command_line
+from ...rollouts.judgements import Judgement
+from ...rollouts.progress import MONITOR_S
+from ...rollouts.request_failures import advise_on_failures
+from ...rollouts.trials import Trial
+from ...state.values.commands import Command, FailUpdate, HoldUpdate, JudgeHandover, RecordServing
+
+HOLD_MS, RENEW_MS = 3_000, 2_000
+"""How long a hold lasts, and how little of it must be left before it is renewed. A hold expires by itself, so that no
+update depends on the host that judges it."""
+
+
+def make_failure(trial: Trial, judgement: Judgement, cluster: str) -> Command:
+    """Make the command that fails an update."""
+    name, template = trial["service"], trial["new"]
+    reason = _explain_failure(trial, judgement, cluster)
+    if "predecessor" in trial:
+        return JudgeHandover(name=trial["predecessor"][0], heir=name, template=template, failure=reason)
+    return FailUpdate(name=name, template=template, reason=reason, may_continue=True)
+
+
+def choose_hold(trial: Trial, judgement: Judgement, *, is_complete: bool) -> Command | None:
+    """Hold an update that is in doubt, or end its hold. `is_complete`: whether all hosts have sent their samples."""
+    held_ms = trial["held_until_ms"] - trial["now_ms"]
+    _, stage = trial.get("recorded", (0, ""))
+    if judgement.state == "in-doubt" and stage != "confirmed":
+        return _make_hold(trial, trial["now_ms"] + HOLD_MS) if held_ms < RENEW_MS else None
+    return _make_hold(trial, 0) if held_ms > 0 and is_complete else None
+
+
+def choose_record(trial: Trial, judgement: Judgement, *, began_s: float, is_complete: bool) -> Command | None:
+    """Record that a version serves nobody, or that it does so no longer. The trial was first seen `began_s` ago."""
+    index, stage = trial.get("recorded", (0, ""))
+    state = judgement.state
+    unrecorded = RecordServing(name=trial["service"], template=trial["new"], replaces=index)
+    if state == "worked":
+        return unrecorded if stage else None
+    if not is_complete:
+        return None  # It may be serving on the host that has not answered.
+    if state == "no-evidence":
+        # Silence does not disprove a failure, but another deployment gets the same chance as any on a quiet site.
+        has_passed = stage == "retried" and min(began_s, trial["running_s"]) >= MONITOR_S
+        return unrecorded if stage == "suspected" or has_passed else None
+    is_warning = judgement.is_warning and stage != "retried"
+    recorded = replace(unrecorded, serves_nobody=True, is_warning=is_warning)
+    if state == "suspected" and not stage:
+        return recorded
+    if state == "down" and stage != "confirmed":
+        return replace(recorded, failure=judgement.reason)
+    return None
+
+
+def _explain_failure(trial: Trial, judgement: Judgement, cluster: str) -> str:
+    sentences = [f"{judgement.reason}."]
+    if judgement.is_about_some_paths:
+        visited = trial["site"]["name"] if "site" in trial else trial["service"]
+        command = command_line("logs", "--requests", "--errors", visited, cluster=cluster)
+        sentences.append(f"For a domain, `{command}` lists them.")
+    sentences.append(advise_on_failures(may_be_warming_up=not trial["has_check"]))
+    return " ".join(sentences)
+
+
+def _make_hold(trial: Trial, until_ms: int) -> Command:
+    name, template = trial["service"], trial["new"]
+    if "predecessor" in trial:
+        return JudgeHandover(name=trial["predecessor"][0], heir=name, template=template, held_until_ms=until_ms)
+    return HoldUpdate(name=name, template=template, until_ms=until_ms)

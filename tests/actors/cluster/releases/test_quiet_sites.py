@@ -1,0 +1,130 @@
+"""A site without visitors is judged by its front page, and a version that serves nobody has not worked."""
+
+import pytest
+from released_shop import released_shop
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def shop():
+    with released_shop() as shop:
+        yield shop
+
+
+def site(release, **update):
+    web = {"image": f"shop:{release}", "restart": "always", "x-raftyard": {"domains": ["shop.localhost:3000"]}}
+    return {"web": web | {"deploy": {"update_config": {"monitor": "2s", **update}}}}
+
+
+def release(shop, number, status=200, **update):
+    shop.page_statuses[number] = status
+    return shop.follow(shop.deploy(site(number, **update)))
+
+
+def outcomes(shop):
+    return [release["outcome"] for release in shop.sim.releases("shop")][::-1]
+
+
+def warnings(verdict):
+    return [problem["kind"] for problem in verdict["problems"]]
+
+
+def test_a_good_release_costs_one_request(shop):
+    verdicts = [release(shop, 1), release(shop, 2, 401)]
+    shop.wait(10)
+    assert [(verdict["state"], verdict["problems"]) for verdict in verdicts] == 2 * [("succeeded", [])]
+    assert shop.page_requests == [1, 2]
+
+
+@pytest.mark.parametrize(("update", "running"), [({}, {1}), ({"order": "stop-first"}, {2})])
+def test_a_broken_front_page_fails_the_update(shop, update, running):
+    release(shop, 1, **update)
+    verdict = release(shop, 2, 500, **update)
+    assert "GET https://shop.localhost/ with status 500 for 25 s, and the old one with 200" in verdict["message"]
+    assert (outcomes(shop), shop.running("web")) == (["worked", "failed"], running)
+
+
+def test_the_versions_may_run_on_different_hosts():
+    def on(node, number):
+        services = site(number)
+        services["web"]["deploy"]["placement"] = {"constraints": [f"node.id=={node}"]}
+        return shop.follow(shop.deploy(services))
+
+    with released_shop(hosts=3) as shop:
+        shop.page_statuses[2] = 500
+        on("node_1", 1)
+        assert "and the old one with 200" in on("node_2", 2)["message"]
+        assert shop.page_requests.count(1) > 5
+
+
+def test_a_maintenance_page_is_not_requested(shop):
+    release(shop, 1)
+    assert release(shop, 2, 503, max_failure_ratio=1)["state"] == "succeeded"
+    assert (shop.page_requests, outcomes(shop)) == ([1], ["worked", "worked"])
+
+
+def test_a_site_that_begins_to_refuse_its_domain_gets_one_warning(shop):
+    verdicts = [release(shop, 1), release(shop, 2, 400), release(shop, 3, 400)]
+    assert [verdict["state"] for verdict in verdicts] == 3 * ["succeeded"]
+    assert [warnings(verdict) for verdict in verdicts] == [[], ["domain-refused"], []]
+
+
+def test_a_first_release_with_errors_only_warns_and_has_worked_once_it_serves(shop):
+    """Its user may be about to run the first migration."""
+    verdict = release(shop, 1, 500)
+    assert (verdict["state"], warnings(verdict)) == ("succeeded", ["front-page-fails"])
+    assert outcomes(shop) == ["in-progress"]
+    shop.wait(30)
+    assert outcomes(shop) == ["failed"]
+    shop.page_statuses[1] = 200
+    shop.wait(40)
+    assert outcomes(shop) == ["worked"]
+    assert len(shop.page_requests) < 15
+
+
+@pytest.mark.parametrize("number", [1, 2], ids=["repeated", "changed"])
+def test_the_deployment_after_one_that_serves_nobody_has_to_serve(shop, number):
+    release(shop, 1, 500)
+    shop.wait(30)
+    verdict = release(shop, number, 500)
+    assert verdict["message"].startswith("shop_web serves nobody: the new version answered GET")
+    assert set(outcomes(shop)) == {"failed"}
+    assert release(shop, number, 200)["state"] == "succeeded"
+    assert outcomes(shop)[-1] == "worked"
+
+
+def test_a_first_release_whose_visitors_only_get_errors_fails(shop):
+    shop.visited = shop.hosts
+    assert "serves nobody" in shop.release(1, "errors")["message"]
+    assert outcomes(shop) == ["failed"]
+
+
+def test_a_rollback_skips_the_release_that_has_served_nobody(shop):
+    shop.visited = shop.hosts
+    shop.release(1)
+    shop.flaws[1] = "errors"
+    shop.wait(10)
+    assert shop.release(2, "errors")["state"] == "failed"
+    shop.wait(5)
+    assert shop.release(3)["state"] == "succeeded"
+    shop.flaws[1] = ""
+    assert (shop.roll_back()["state"], shop.visit()) == ("succeeded", {1})
+
+
+def test_a_repeated_deployment_without_visitors_passes_like_any_other(shop):
+    shop.visited = shop.hosts
+    shop.release(1, "errors")
+    shop.visited = []
+    shop.wait(30)
+    assert outcomes(shop) == ["failed"]
+    assert (shop.release(1)["state"], outcomes(shop)) == ("succeeded", ["worked"])
+
+
+def test_later_errors_do_not_count_against_a_release(shop):
+    shop.release(1)
+    shop.wait(125)
+    shop.visited, shop.flaws[1] = shop.hosts, "errors"
+    shop.follow(shop.deploy(shop.services(1, "errors") | {"worker": shop.services(2)["worker"]}))
+    shop.wait(40)
+    assert outcomes(shop) == ["worked", "worked"]

@@ -1,0 +1,50 @@
+"""Counts how many broken releases pass the rules about responses, and how many good ones fail.
+
+`python -m tests.support.release_bench.scores [FIRST_SEED]` prints the mistakes for five seeds.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import Counter
+from collections.abc import Iterable
+from zlib import crc32
+
+from .played_release import PlayedRelease
+from .situations import UNVISITED, VISITED, Situation
+
+_PASSING = ("worked", "no-evidence", "suspected")
+
+
+def count_mistakes(situations: Iterable[Situation], seeds: range, *, asks_page: bool) -> dict[str, Counter[str]]:
+    """Count for each kind of mistake how often each situation has led to it."""
+    mistakes: dict[str, Counter[str]] = {kind: Counter() for kind in ("false failure", "false success", "wrong remedy")}
+    for situation in situations:
+        for seed in seeds:
+            state = PlayedRelease(situation, crc32(f"{seed} {situation.name}".encode()), asks_page=asks_page).play()
+            if mistake := _name_mistake(situation.right, state):
+                mistakes[mistake][situation.name] += 1
+    return mistakes
+
+
+def _name_mistake(right: str, state: str) -> str:
+    if right == "good":
+        return "" if state in _PASSING else "false failure"
+    if state in _PASSING:
+        return "false success"
+    return "" if state == {"bad": "failed", "down": "down"}[right] else "wrong remedy"
+
+
+def print_mistakes(seeds: range) -> None:
+    for title, situations in (("with visitors", VISITED), ("mostly unvisited", UNVISITED)):
+        good = sum(situation.right == "good" for situation in situations) * len(seeds)
+        for asks_page in (True, False):
+            requests = "with" if asks_page else "without"
+            print(f"{title}: {good} good and {len(situations) * len(seeds) - good} broken, {requests} front pages")
+            for kind, counts in count_mistakes(situations, seeds, asks_page=asks_page).items():
+                print(f"  {kind}: {counts.total()}", *[f"{name} ({count})" for name, count in counts.items()], sep="; ")
+
+
+if __name__ == "__main__":
+    first = int(sys.argv[1]) if sys.argv[1:] else 0
+    print_mistakes(range(first, first + 5))
