@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from threading import RLock
 from typing import Any
 
 from ..system import NoSuchActor, Promise
+from .targets import list_affected_alike
 
 
 class Layers:
@@ -42,6 +43,11 @@ class Layers:
         """List the links or members that have a fault."""
         with self._lock:
             return [key for key, faults in self._faults.items() if faults and (among is None or key in among)]
+
+    def affected_alike(self, settings: Collection[str]) -> list[Any]:
+        """List the links or members that have a fault that changes any of these settings."""
+        with self._lock:
+            return list_affected_alike(self._faults, settings)
 
     def list_numbers(self) -> dict[Any, list[int]]:
         """List the numbers of the faults of each link or member."""

@@ -39,6 +39,9 @@ def play_chaos(sim: Simulation, chaos: Chaos) -> None:
     until the cluster settles."""
     end_ns = sim.now_ns + ns_of(chaos.for_)
     clients = [_Client(sim, number, chaos.clients) for number in range(chaos.clients)]
+    if clients:
+        existing = [service.name for service in sim.view.services]
+        sim._client_services = [key for key in KEYS if key not in existing]
     for client in clients:
         client.begin(end_ns)
     number, node_count = 0, len(sim.names())
@@ -76,37 +79,46 @@ def _strike(sim: Simulation, verb: str, for_: float, node_count: int) -> None:
         return
     if len(names) < 2:
         return
-    target = "leader" if random.random() < 0.4 and sim.view.leader in names else "one"
+    leader = sim.view.leader
+    target = leader if random.random() < 0.4 and leader in names else "one"
     pair = random.sample(names, 2)
+
+    def select() -> list[str]:
+        """Select by name, because random faults may well hit the same node twice."""
+        return list(sim.nodes_of(target))
+
     match verb:
         case "cut":
             sim.cut("->".join(pair) if random.random() < 0.5 else "-".join(pair), for_=for_)
         case "isolate":
-            sim.isolate(target, for_=for_)
+            sim.isolate(select(), for_=for_)
         case "partition":
             sim.partition(random.choice(("halves", "majority", "ring", "bridge")), for_=for_)
         case "crash" | "lose" | "reboot":
-            getattr(sim, verb)(target, for_=for_)
+            getattr(sim, verb)(select(), for_=for_)
         case "break":
             part = random.choice(list(PART_FAULTS))
-            of, to = pair if part == "path" else (target, None)
-            sim.break_part(of, part, random.choice(PART_FAULTS[part]), to=to, for_=for_)
+            fault = random.choice(PART_FAULTS[part])
+            of, to = pair if part == "path" else (select()[0], None)
+            sim.break_part(of, part, fault, to=to, for_=for_)
         case "pause":
-            sim.pause(target, for_=for_)
+            sim.pause(select(), for_=for_)
         case "loss" | "duplicate" | "reorder":
             getattr(sim, verb)(random.choice((0.05, 0.2, 0.5)), for_=for_)
         case "delay":
             sim.delay(random.uniform(0.0, 0.1), jitter=random.uniform(0.0, 0.05), for_=for_)
         case "drain":
-            sim.begin_drain(target, for_=for_)
+            sim.begin_drain(select(), for_=for_)
         case "remove":
-            sim.begin_removal(target)
+            sim.begin_removal(select())
         case "clock":
-            sim.clock(target, **_clock_fault(random), for_=for_)
+            settings = _clock_fault(random)
+            sim.clock(select(), **settings, for_=for_)
         case "engine":
             sim.engine(**random.choice(_ENGINE_FAULTS), for_=for_)
         case "disk":
-            sim.disk(target, **random.choice(_DISK_FAULTS), for_=for_)
+            settings = random.choice(_DISK_FAULTS)
+            sim.disk(select(), **settings, for_=for_)
 
 
 def _clock_fault(random: Random) -> dict[str, Any]:

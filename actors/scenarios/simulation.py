@@ -40,7 +40,7 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
         for cluster in self.clusters():
             with self.acting_in(cluster):
                 self.mend()
-                self.heal("all")
+                self._heal_nodes(self.names())
 
     def end(self) -> None:
         """See Stage.end. With the property `converges`, the cluster has to settle first."""
@@ -86,11 +86,12 @@ class Simulation(DrillVerbs, ServiceVerbs, VolumeVerbs, ConditionVerbs):
             self.wait(0.1)
 
     def _list_waiting(self) -> list[tuple[str, str]]:
-        """List the services with pending replicas, as (cluster, service) pairs."""
+        """List the user's services with pending replicas, as (cluster, service) pairs."""
         views = {cluster: self.environment.view(cluster) for cluster in self.clusters()}
-        return [
+        waiting = [
             (cluster, service.name) for cluster, view in views.items() for service in view.services if service.pending
         ]
+        return [(cluster, name) for cluster, name in waiting if cluster != CLUSTER or name not in self._client_services]
 
     def _why_not_judged(self, why: str) -> str | None:
         """Explain that convergence cannot be judged, if others have caused faults in an existing cluster that may be

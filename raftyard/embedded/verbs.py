@@ -13,6 +13,7 @@ from types import MethodType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast
 
 from raftyard.actors.faults.selection import words_of
+from raftyard.actors.faults.targets import list_affected
 from raftyard.actors.rollouts.changes import ONCE, Change
 from raftyard.actors.units import s_from_ns
 from raftyard.api.calling.arguments import listed
@@ -69,8 +70,9 @@ class Verbs(Client, ABC):
     """The base class with the verbs of a Yard. A verb that exists in both `Client` and `Simulation` accepts the
     arguments of both."""
 
+    _stage: LiveStage | VirtualStage | None
     _drains: dict[str, list[int]]
-    """The numbers of the drains without an end that words such as `leader` have begun, by node."""
+    """The numbers of the drains without an end, by node. Only those that words such as `leader` have begun have one."""
 
     @abstractmethod
     def _open_stage(self) -> LiveStage | VirtualStage:
@@ -184,7 +186,9 @@ class Verbs(Client, ABC):
         result is undone."""
         from raftyard.actors.scenarios import Fault
 
-        names = self._select_nodes(nodes)
+        names = listed(nodes)
+        if any(map(_is_group, names)):
+            names = self._on_stage(partial(self._select_undrained, names))
         limits: dict[str, Any] = {"max_parallel": max_parallel, "deadline": deadline, "move_volumes": move_volumes}
         if for_ is not None:
             return self._on_stage(lambda simulation: simulation.drain(names, for_=for_, within=within, **limits))
@@ -200,21 +204,41 @@ class Verbs(Client, ABC):
         """Let nodes accept replicas again."""
         names = listed(nodes)
         if any(map(_is_group, names)):
-            names = self._on_stage(methodcaller("nodes_to_mend", names, self._drains))
+            names = self._on_stage(partial(self._select_drained, names))
         answers = super().activate(names)
         for name in names:
             self._drains.pop(name, None)
+        if self._stage is not None:
+            self._on_stage(methodcaller("_forget_drains", names))
         return answers
 
+    def _select_undrained(self, target: list[str], simulation: Simulation) -> list[str]:
+        drained = [*self._drains, *list_affected(simulation._affected.drained)]
+        return simulation._select_unaffected("drain", target, drained)
+
+    def _select_drained(self, target: list[str], simulation: Simulation) -> list[str]:
+        """Select the nodes for `activate`. A word means those that it has drained, with or without `for_`."""
+        lasting = {name: list(numbers) for name, numbers in simulation._affected.drained.items() if numbers}
+        for name, numbers in self._drains.items():
+            lasting.setdefault(name, []).extend(numbers)
+        names = simulation.nodes_to_mend(target, lasting)
+        if target != ["all"] and lasting.keys().isdisjoint(names):
+            simulation._warn_of_step(
+                f"activate {', '.join(target)}", f"ends no drain of this Yard on {', '.join(names)}"
+            )
+        return names
+
     def _remember_drain(self, names: list[str]) -> None:
-        """Let `activate` find these nodes by the words that have selected them."""
+        """Let `activate` find these nodes by the words that have selected them, and other drains skip them."""
 
         def remember(simulation: Simulation) -> None:
             number = simulation.new_number()
-            simulation.remember_words(number, names, None)
+            simulation.remember_words(number, names)
             for name in names:
-                self._drains.setdefault(name, []).append(number)
+                self._drains[name].append(number)
 
+        for name in names:
+            self._drains.setdefault(name, [])
         if words_of(names):
             self._on_stage(remember)
 
@@ -227,8 +251,11 @@ class Verbs(Client, ABC):
         return answers
 
     def remove(self, nodes: str | Iterable[str], *, within: Within = None) -> list[Done]:
-        """Remove nodes after moving their replicas."""
-        return super().remove(self._select_nodes(nodes), within=within)
+        """Remove nodes after moving their replicas. A word means the nodes that it has crashed or paused."""
+        names = listed(nodes)
+        if any(map(_is_group, names)):
+            names = self._on_stage(methodcaller("_select_stopped", names))
+        return super().remove(names, within=within)
 
     def _remove_node(self, change: Change, name: str) -> Done:
         answer = super()._remove_node(change, name)

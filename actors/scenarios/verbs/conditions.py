@@ -9,6 +9,7 @@ from inspect import iscode
 from pathlib import Path
 from typing import Any, get_args
 
+from ...faults.warnings import find_caller
 from .. import _sometimes_collectors
 from ..checkers.open_changes import has_update
 from ..checkers.sometimes import Sometimes
@@ -17,7 +18,7 @@ from ..expressions import Expression
 from ..format import Expectation, Role, shown_argument
 from ..operator_view import OperatorView, Status, StatusReader, Subject
 from ..quantities import ns_of
-from ..stage import CLUSTER, Fault, Stage, StepFailed, find_caller
+from ..stage import CLUSTER, Fault, Stage, StepFailed
 from ..views import ServiceView, View
 from ..watch import NOTHING_CHECKED
 from .truth_values import describe_fixed_result, find_fixed_part

@@ -106,7 +106,8 @@ class DrillVerbs(HostVerbs):
         early."""
         if for_ is None:
             raise StepFailed(f"{verb}: a real host can only be taken out for a limited time; add `for`")
-        nodes, for_ns = self.nodes_of(target), ns_of(for_)
+        absent = [node for node, end_ns in self.outages_ns.items() if end_ns > self.now_ns]
+        nodes, for_ns = self._select_unaffected(verb, target, absent), ns_of(for_)
 
         def begin() -> None:
             for node in nodes:
@@ -121,7 +122,5 @@ class DrillVerbs(HostVerbs):
         left_s = {node: (end_ns - self.now_ns) / NS_PER_S for node, end_ns in self.outages_ns.items()}
         return [f"{node} returns by itself in {time_s:.0f} s" for node, time_s in left_s.items() if time_s >= 1]
 
-    def nodes_of(self, target: str | list[str]) -> list[str]:
-        if isinstance(target, str):
-            target = getattr(self.door, "hosts", {}).get(target, target)
-        return super().nodes_of(target)
+    def _resolve_name(self, name: str) -> str:
+        return super()._resolve_name(getattr(self.door, "hosts", {}).get(name, name))

@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 
+from ...faults.warnings import FaultsByKind
 from ...runtimes.simulated.runtime import SimulatedEngine
 from ..format import EngineFault
 from ..quantities import ns_of, share_of
@@ -62,6 +63,10 @@ class EngineVerbs(Stage):
             if out_of_memory:
                 engine.kill(self.now_ns, out_of_memory)
         return self.fault("engine", ["the engine"], undo, for_)
+
+    def _list_faults(self) -> FaultsByKind:
+        is_faulty = any(changed for _, changed in self._engine_layers.values())
+        return {"fault": ["an engine"] if is_faulty else [], **super()._list_faults()}
 
     def _list_engines(self) -> list[SimulatedEngine]:
         self.start()

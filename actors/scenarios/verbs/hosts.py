@@ -4,9 +4,12 @@ and everything between them."""
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import chain
 from typing import Any, cast
 
 from ...faults.selection import Selection
+from ...faults.targets import list_affected, list_affected_alike
+from ...faults.warnings import FaultsByKind
 from ...ingress.simulated_daemon import SimulatedDaemon
 from ...messages import LinkPolicy
 from ...requests import RemoveHost, UpdateNodeRequest
@@ -43,13 +46,16 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
         """The active disk faults, by fault number. If a disk has several, the latest applies."""
         self._breakages: list[Fault] = []
         """The faults of `break` that no other verb keeps track of."""
+        self._broken_parts: list[tuple[str, list[str], Fault]] = []
+        """The part and the nodes of each `break`, except for servers and paths, which count as crashes and faults of
+        links."""
 
     # -- faults
 
     def lose(self, target: Target, *, for_: str | float | None = None) -> Fault:
         """Cut the power of hosts. Without `for_`, data that only they have counts as lost until they return."""
         self._need_hosts("lose")
-        nodes = self.nodes_of(target)
+        nodes = self._select_unaffected("lose", target, self._list_down())
         for node in nodes:
             self._host_of(node).is_gone |= for_ is None
         return self._take_down("lose", nodes, self._kill, for_)
@@ -57,7 +63,8 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
     def reboot(self, target: Target, *, for_: str | float = REBOOT) -> Fault:
         """Shut hosts down in an orderly way, all at once, and start them again after some time."""
         hosts = self._need_hosts("reboot")
-        return self._take_down("reboot", self.nodes_of(target), lambda node: hosts.shut_down(self._host_of(node)), for_)
+        nodes = self._select_unaffected("reboot", target, self._list_down())
+        return self._take_down("reboot", nodes, lambda node: hosts.shut_down(self._host_of(node)), for_)
 
     def break_part(
         self, of: Target, part: str, fault: str = "gone", *, to: Target | None = None, for_: str | float | None = None
@@ -67,15 +74,35 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
         hosts = self._need_hosts("break")
         if mistake := find_breakage_mistake(part, fault, has_other_end=to is not None):
             raise ValueError(f"break: {mistake}")
-        nodes = self.nodes_of(of)
+        if part == "path":
+            return self._break_paths(of, to or [], fault, for_)
+        if part == "server":
+            nodes = self._select_unaffected("break", of, self._list_down())
+            stop = hosts.freeze_server if fault == "frozen" else hosts.end_server
+            return self._take_down("break", nodes, lambda node: stop(self._host_of(node)), for_)
+        nodes = self.nodes_of(of, self._list_broken_parts().get(part, ()))
+        self.remember_words(self.new_number(), nodes)
+        breakage = self._break_on_hosts(nodes, part, fault, for_)
+        self._broken_parts.append((part, nodes, breakage))
+        return breakage
+
+    def _list_broken_parts(self) -> dict[str, list[str]]:
+        """List the nodes on whose hosts each part is broken."""
+        by_part: dict[str, list[str]] = {}
+        for part, nodes, fault in self._broken_parts:
+            if not fault.is_mended:
+                by_part.setdefault(part, []).extend(nodes)
+        return by_part
+
+    def _list_faults(self) -> FaultsByKind:
+        broken = {f"{part} fault": nodes for part, nodes in self._list_broken_parts().items()}
+        others = {kind: nodes for kind, nodes in super()._list_faults().items() if nodes}
+        return others | broken
+
+    def _break_on_hosts(self, nodes: list[str], part: str, fault: str, for_: str | float | None) -> Fault:
         broken = [self._host_of(node) for node in nodes]
         self.prepare_fault()
         match part, fault:
-            case "server", _:
-                stop = hosts.freeze_server if fault == "frozen" else hosts.end_server
-                return self._take_down("break", nodes, lambda node: stop(self._host_of(node)), for_)
-            case "path", _:
-                return self._break_paths(nodes, to or [], fault, for_)
             case "disk", "slow":
                 return self.disk(nodes, slow=SLOW_DISK, for_=for_)
             case "engine", _:
@@ -139,10 +166,16 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
         """See MemberVerbs.mend. Also repairs the parts of hosts."""
         while self._breakages:
             self._breakages.pop().undo()
+        self._broken_parts.clear()
         super().mend()
 
-    def _break_paths(self, nodes: list[str], to: Target, fault: str, for_: str | float | None) -> Fault:
-        others = self.other_than(nodes, to) if to == "one" or to == "follower" else self.nodes_of(to)
+    def _break_paths(self, of: Target, to: Target, fault: str, for_: str | float | None) -> Fault:
+        affected = list_affected(self._cut_by) if fault == "gone" else list_affected_alike(self._layers, ["delay_s"])
+        nodes = self.nodes_of(of, chain(*affected))
+        if to == "one" or to == "follower":
+            others = self.other_than(nodes, to, affected)
+        else:
+            others = self.nodes_of(to, chain(*affected))
         pairs = [(node, other) for node in nodes for other in others if node != other]
         texts = [link for node, other in pairs for link in (f"{node}->{other}", f"{other}->{node}")]
         links = Selection(texts, [nodes, others])
@@ -218,7 +251,7 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
         if self.hosts is None:
             super().remove(target, within=within)
             return
-        for node in self.nodes_of(target):
+        for node in self._select_stopped(target):
             self._remove_host(self.hosts, node, ns_of(within) / 1e9)
 
     def _remove_host(self, hosts: SimulatedHosts, node: str, within_s: float) -> None:
@@ -234,12 +267,10 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
         host.is_gone = True
         self.forget(node)
 
-    def nodes_of(self, target: str | list[str]) -> list[str]:
-        self.start()
-        if self.hosts is not None and isinstance(target, str):
-            nodes = [node for host in self.hosts.hosts if host.name == target for node in host.home.nodes]
-            target = nodes[-1] if nodes else target
-        return super().nodes_of(target)
+    def _resolve_name(self, name: str) -> str:
+        hosts = () if self.hosts is None else self.hosts.hosts
+        nodes = [node for host in hosts if host.name == name for node in host.home.nodes]
+        return nodes[-1] if nodes else name
 
     # -- what the other verbs do to hosts
 
@@ -262,17 +293,18 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
         """See LinkVerbs.isolate. Separate hosts are cut off from visitors, too."""
         if self.hosts is None:
             return super().isolate(target, for_=for_)
-        nodes = self.nodes_of(target)
+        nodes = self._select_connected(target)
         fault = super().isolate(nodes, for_=for_)
         for node in nodes:
             self._host_of(node).isolations.append(lambda: not fault.is_mended)
         return fault
 
-    def _heal_nodes(self, nodes: list[str]) -> None:
-        super()._heal_nodes(nodes)
+    def _heal_nodes(self, nodes: list[str]) -> bool:
+        had_faults = super()._heal_nodes(nodes)
         if self.hosts is not None:
             for node in nodes:
                 self._host_of(node).isolations.clear()
+        return had_faults
 
     def _set_links(self, pairs: list[Pair], up: int) -> None:
         if self.hosts is None:

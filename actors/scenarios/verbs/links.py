@@ -6,11 +6,13 @@ existing cluster, links that were cut or slow before the first fault return to t
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import Any
 
 import msgspec
 
-from ...faults.targets import Links as Links, Pair as Pair, faults_by_node
+from ...faults.targets import Links as Links, Pair as Pair, faults_by_node, list_affected, list_affected_alike
+from ...faults.warnings import FaultsByKind
 from ...messages import LinkPolicy
 from ...requests import DescribeLinkRequest, LinkShown, SetConnections, SetLinkPolicyRequest
 from ..quantities import ns_of, share_of
@@ -37,27 +39,46 @@ class LinkVerbs(Stage):
     def _layers(self) -> dict[Pair, dict[int, dict[str, Any]]]:
         return self._slowed.setdefault(self.cluster, {})
 
+    def _list_faults(self) -> FaultsByKind:
+        return {
+            "cut": [f"{a}->{b}" for a, b in list_affected(self._cut_by)],
+            "link fault": [f"{a}->{b}" for a, b in list_affected(self._layers)],
+            **super()._list_faults(),
+        }
+
     def cut(self, links: Links, *, for_: str | float | None = None) -> Fault:
         """Drop all messages on these links."""
-        return self._cut(self.pairs_of(links), "cut", None, for_)
+        return self._cut(self.pairs_of(links, list_affected(self._cut_by)), "cut", None, for_)
 
     def restore(self, links: Links) -> None:
         """Restore these links, whoever cut them."""
         pairs = self.pairs_to_mend(links, faults_by_node(self._cut_by))
+        if not self._is_any_cut(pairs):
+            self._warn_of_nothing_ended("restore", links)
         self._set_links(pairs, 1)
         for pair in pairs:
             self._cut_by.pop(pair, None)
             self._was_cut.pop(pair, None)
 
+    def _is_any_cut(self, pairs: list[Pair]) -> bool:
+        if any(self._cut_by.get(pair) for pair in pairs):
+            return True
+        cut_by_others = {(link.source, link.target) for link in self.view.links if link.cut}
+        return not cut_by_others.isdisjoint(pairs)
+
     def isolate(self, target: Links, *, for_: str | float | None = None) -> Fault:
         """Cut all links of these nodes, in both directions."""
-        nodes = self.nodes_of(target)
+        nodes = self._select_connected(target)
         return self._cut(self.links_around(nodes), "isolate", nodes, for_)
+
+    def _select_connected(self, target: Links) -> list[str]:
+        """Select nodes. Random words skip those whose links are cut."""
+        return self.nodes_of(target, chain(*list_affected(self._cut_by)))
 
     def partition(self, groups: str | list[list[str]], *, for_: str | float | None = None) -> Fault:
         """Split nodes into groups that cannot reach each other, or into one of the shapes halves, majority, ring,
         bridge."""
-        pairs, what = self.pairs_between(groups)
+        pairs, what = self.pairs_between(groups, list_affected(self._cut_by))
         return self._cut(pairs, "partition", [what], for_)
 
     # -- faults of connected links
@@ -89,9 +110,12 @@ class LinkVerbs(Stage):
     def heal(self, target: Links = "all") -> None:
         """Remove all faults from the links of these nodes. On an existing cluster, return them to their original
         state."""
-        self._heal_nodes(self.nodes_to_mend(target, faults_by_node(self._cut_by, self._layers)))
+        nodes = self.nodes_to_mend(target, faults_by_node(self._cut_by, self._layers))
+        if not self._heal_nodes(nodes):
+            self._warn_of_nothing_ended("heal", target)
 
-    def _heal_nodes(self, nodes: list[str]) -> None:
+    def _heal_nodes(self, nodes: list[str]) -> bool:
+        """End the faults of the links of these nodes, and return whether there were any."""
         touched = {pair: None for pair in (*self._layers, *self._cut_by) if pair[0] in nodes or pair[1] in nodes}
         if self.door is None:
             cut = [(link.source, link.target) for link in self.view.links if link.cut]
@@ -103,9 +127,10 @@ class LinkVerbs(Stage):
             self._cut_by.pop(pair, None)
         self._let_go(cut)
         self._end_layers(calmed)
+        return bool(cut or calmed)
 
     def _worsen(self, links: Links, verb: str, for_: str | float | None, changed: dict[str, Any]) -> Fault:
-        number, pairs = self.new_number(), self.pairs_of(links)
+        number, pairs = self.new_number(), self.pairs_of(links, list_affected_alike(self._layers, changed))
         left: dict[Pair, None] = {}  # The target state, which a second attempt also uses if the first one fails.
 
         def begin() -> None:
@@ -120,7 +145,7 @@ class LinkVerbs(Stage):
             left.clear()
 
         self.prepare_fault()
-        self.remember_words(number, pairs, for_)
+        self.remember_words(number, pairs)
         return self.fault(verb, [links] if isinstance(links, str) else list(links), undo, for_, begin)
 
     def _note_policies(self, pairs: list[Pair]) -> None:
@@ -171,7 +196,8 @@ class LinkVerbs(Stage):
             left.clear()
 
         self.prepare_fault()
-        self.remember_words(number, pairs, for_)
+        self._warn_if_repeated(verb, pairs, list_affected(self._cut_by))
+        self.remember_words(number, pairs)
         return self.fault(verb, [f"{a}->{b}" for a, b in pairs] if of is None else of, undo, for_, begin)
 
     def _note_cuts(self, pairs: list[Pair]) -> None:
