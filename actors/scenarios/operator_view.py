@@ -84,6 +84,9 @@ class OperatorView:
         self._read_status = read_status
         self._subjects = subjects
 
+    def __repr__(self) -> str:
+        return repr(self._view)
+
     def __getattr__(self, name: str) -> Any:
         return getattr(self._view, name)
 

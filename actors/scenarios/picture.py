@@ -6,6 +6,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from .views import LinkView, NodeView, ServiceView, make_repr, summarize_view
+
 ROLES = ("leader", "follower", "candidate", "learner", "worker")
 
 
@@ -52,6 +54,9 @@ class Picture:
             for target, up in row.items()
         ]
 
+    def __repr__(self) -> str:
+        return summarize_view(self)
+
     def node(self, name: str) -> _NodePicture:
         found = [node for node in self.nodes if node.name == name]
         return found[0] if found else _NodePicture(name, {}, {})
@@ -68,6 +73,8 @@ class Picture:
 
 
 class _NodePicture:
+    __repr__ = make_repr(NodeView)
+
     def __init__(self, name: str, stats: Mapping[str, Any], names: Mapping[str, str]) -> None:
         self.name = name
         state = str(stats.get("state", "")).lower()
@@ -84,6 +91,8 @@ class _NodePicture:
 
 
 class _ServicePicture:
+    __repr__ = make_repr(ServiceView)
+
     def __init__(self, service: Mapping[str, Any], names: Mapping[str, str]) -> None:
         self.name = str(service["name"])
         self.replicas = int(service.get("replicas", 0))
@@ -111,6 +120,8 @@ class _ServicePicture:
 
 
 class _LinkPicture:
+    __repr__ = make_repr(LinkView)
+
     def __init__(self, source: str, target: str, cut: bool) -> None:
         self.source = source
         self.target = target

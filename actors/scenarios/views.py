@@ -6,7 +6,7 @@ The protocols define the vocabulary. `inside.py` implements them by reading the 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 
@@ -95,3 +95,20 @@ class View(Protocol):
         """The number of events of this kind so far."""
 
     def is_cut(self, source: str, target: str) -> bool: ...
+
+
+def make_repr(protocol: type) -> Callable[..., str]:
+    """Make a `__repr__` that shows the fields of NodeView, ServiceView or LinkView."""
+
+    def show_fields(view: object) -> str:
+        fields = [f"{name}={getattr(view, name)!r}" for name in protocol.__annotations__]
+        return f"{protocol.__name__}({', '.join(fields)})"
+
+    return show_fields
+
+
+def summarize_view(view: View) -> str:
+    """Describe a cluster in one line, with the roles of its nodes and the running replicas of its services."""
+    roles = {node.name: node.role for node in view.nodes}
+    replicas = {service.name: f"{service.running}/{service.replicas}" for service in view.services}
+    return f"View(now={view.now:.3f}, leader={view.leader!r}, nodes={roles}, services={replicas})"

@@ -17,6 +17,7 @@ from raftyard.actors.errors import InvalidRequest, NoLeader, TimedOut, Unavailab
 from raftyard.actors.messages.stack_bodies import StrPath
 from raftyard.actors.real_time import is_frozen
 from raftyard.actors.rollouts.changes import Change
+from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.system import Live, System, SystemClosed
 from raftyard.actors.units import s_from_ns
 from raftyard.api.calling.arguments import Within
@@ -47,6 +48,9 @@ if TYPE_CHECKING:
 Runtime = Literal["simulated", "container", "process"]
 ELECTION_S = 5.0
 """How long the start, and each request, waits for a leader."""
+LOCK_WAIT_S = 45.0
+"""How long the start waits for another process to release `data`. During a reload, gunicorn gives its old worker 30 s
+to finish its requests, and ends the whole site if the new one fails to start."""
 FOLLOW_S = 0.25
 """In virtual time: the interval at which new events and logs are read."""
 MAX_QUIET_S = 300.0
@@ -108,7 +112,7 @@ class Yard(Verbs):
         if checked.runtime and is_frozen():
             raise CannotStart("real replicas need a running clock; pass tick=True to freezegun or time-machine")
         try:
-            self._start(checked, ADVICE, has_ports=port is not None)
+            self._start(checked, ADVICE, has_ports=port is not None, lock_wait_s=LOCK_WAIT_S)
         except CannotStart as error:
             raise CannotStart(name_arguments(error)) from None
         with ExitStack() as on_failure:
@@ -127,11 +131,20 @@ class Yard(Verbs):
         has_ports: bool = True,
         order: Found | Join | None = None,
         tell: Tell = log_notice,
+        lock_wait_s: float = 0.0,
     ) -> Assembly:
         """Start the cluster in this program, without waiting for a leader. Raises CannotStart."""
-        server = Assembly(settings, advice, order=order, has_ports=has_ports, simulated=self._virtual, tell=tell)
+        server = Assembly(
+            settings,
+            advice,
+            order=order,
+            has_ports=has_ports,
+            simulated=self._virtual,
+            tell=tell,
+            lock_wait_s=lock_wait_s,
+        )
         self._server = server
-        self._app = MountedApp(server.server.app)
+        self._app = MountedApp(server.server.app, None if settings.data_dir is None else DataFolder(settings.data_dir))
         self._cleanup.callback(server.close)
         self._cleanup.callback(self._app.end_streams)
         atexit.register(self._release)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection, Iterable, Mapping
 
 from msgspec.structs import replace
 
@@ -39,19 +40,29 @@ def resolve(directory: Directory, text: str) -> str:
     raise UnknownNode(f"no node {text!r} in cluster {directory.spec.cluster}", hint=f"its nodes are {shown}")
 
 
-def new_node(directory: Directory, request: AddNodeRequest, host: str, capacity: int, *, is_served: bool) -> NodeSpec:
+def new_node(
+    directory: Directory,
+    request: AddNodeRequest,
+    host: str,
+    capacity: int,
+    *,
+    is_served: bool,
+    adding: Mapping[str, NodeSpec],
+) -> NodeSpec:
     """Complete the request for a node. Missing fields have the given values, or are derived from the other nodes.
 
-    With `is_served`, its port will be opened, which is only possible on `host`. Raises Conflict, InvalidRequest.
+    With `is_served`, its port will be opened, which is only possible on `host`. `adding` are the nodes of earlier
+    requests that are not in the log yet, whose names and addresses are taken, too. Raises Conflict, InvalidRequest.
     """
     check_words(request.resources, dict(request.labels))
     check_name(request.name, "$.id")
     check_capacity(request.capacity, "$.capacity")
-    name = _new_name(directory, request.name)
+    nodes = {**directory.nodes, **adding}
+    name = _new_name(directory.spec.cluster, nodes, request.name)
     if is_served:
         check_host(request.host, host, "$.host")
     port = request.port
-    taken = [spec.port for spec in directory.here() if spec.port is not None]
+    taken = [spec.port for spec in (*directory.here(), *adding.values()) if spec.port is not None]
     if port is None:
         port = max(taken) + 1 if taken else directory.hosts.first_port
     spec = NodeSpec(
@@ -61,15 +72,15 @@ def new_node(directory: Directory, request: AddNodeRequest, host: str, capacity:
         capacity=request.capacity or capacity,
         host_id=directory.hosts.host_id,
     )
-    while (other := _with_address(directory, spec.address)) is not None:
+    while (other := _with_address(nodes.values(), spec.address)) is not None:
         if request.port is not None or spec.port is None:
             raise Conflict(f"{other.address} is already the address of node {other.name!r}", hint="choose another port")
         spec = replace(spec, port=spec.port + 1)  # Several hosts can have the same name, on a single machine.
     return spec
 
 
-def _with_address(directory: Directory, address: str) -> NodeSpec | None:
-    return next((spec for spec in directory.nodes.values() if _is_same(spec.address, address)), None)
+def _with_address(nodes: Iterable[NodeSpec], address: str) -> NodeSpec | None:
+    return next((spec for spec in nodes if _is_same(spec.address, address)), None)
 
 
 def check_capacity(capacity: int | None, path: str) -> None:
@@ -98,15 +109,15 @@ def check_host(wanted: str | None, host: str, path: str) -> None:
         raise InvalidRequest(f"{wanted} is not this server's address", path=path, hint=f"use {host}")
 
 
-def _new_name(directory: Directory, wanted: str | None) -> str:
+def _new_name(cluster: str, taken: Collection[str], wanted: str | None) -> str:
     if wanted is None:
         number = 0
-        while f"node_{number}" in directory.nodes:
+        while f"node_{number}" in taken:
             number += 1
         return f"node_{number}"
-    if wanted in directory.nodes:
+    if wanted in taken:
         raise Conflict(
-            f"cluster {directory.spec.cluster} already has a node {wanted!r}",
+            f"cluster {cluster} already has a node {wanted!r}",
             hint="choose another id, or omit it",
         )
     return wanted

@@ -117,7 +117,7 @@ def play_group(first: Step, second: Step, seed: int) -> Run:
                 actor = node_actor(group.name, member)
                 if not system.is_alive(actor):
                     faults.add(("down", member))
-                elif system.cells[actor].held is not None:
+                elif system.peek(actor).context.cell.held is not None:
                     faults.add(("paused", member))
             return faults
 
