@@ -48,9 +48,9 @@ if TYPE_CHECKING:
 Runtime = Literal["simulated", "container", "process"]
 ELECTION_S = 5.0
 """How long the start, and each request, waits for a leader."""
-LOCK_WAIT_S = 45.0
-"""How long the start waits for another process to release `data`. During a reload, gunicorn gives its old worker 30 s
-to finish its requests, and ends the whole site if the new one fails to start."""
+LOCK_WAIT_S = 70.0
+"""How long the start waits for another process to release `data`. During a reload, gunicorn lets an old worker with
+an endless response live for a minute, and ends the whole site if the new one fails to start."""
 FOLLOW_S = 0.25
 """In virtual time: the interval at which new events and logs are read."""
 MAX_QUIET_S = 300.0

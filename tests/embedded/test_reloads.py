@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import socket
 import subprocess
@@ -64,8 +65,9 @@ def test_a_site_survives_reloads_of_gunicorn_while_streams_are_open(tmp_path: Pa
         with fetch("/pid") as response:
             return response.read().split()
 
+    environment = os.environ | {"HOME": str(tmp_path), "XDG_RUNTIME_DIR": str(tmp_path)}  # For its control socket.
     command = [sys.executable, "-m", "gunicorn", *options, "shop:app"]
-    with listener, subprocess.Popen(command, cwd=tmp_path, pass_fds=[listener.fileno()]) as server:
+    with listener, subprocess.Popen(command, cwd=tmp_path, env=environment, pass_fds=[listener.fileno()]) as server:
         try:
             for _ in range(2):
                 worker, founder = read_processes()
@@ -84,7 +86,7 @@ def test_a_site_survives_reloads_of_gunicorn_while_streams_are_open(tmp_path: Pa
 def test_a_yard_waits_for_the_data_and_says_so(tmp_path: Path, holder, caplog):
     with ThreadPoolExecutor(1) as pool:
         starting = pool.submit(Yard, 1, data=tmp_path)
-        until(lambda: "waiting up to 45 s for the data" in caplog.text)
+        until(lambda: "waiting up to 70 s for the data" in caplog.text)
         holder.stdin.close()
 
         with starting.result() as yard:

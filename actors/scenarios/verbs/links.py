@@ -48,7 +48,10 @@ class LinkVerbs(Stage):
 
     def cut(self, links: Links, *, for_: str | float | None = None) -> Fault:
         """Drop all messages on these links."""
-        return self._cut(self.pairs_of(links, list_affected(self._cut_by)), "cut", None, for_)
+        cut = list_affected(self._cut_by)
+        pairs = self.pairs_of(links, cut)
+        self._warn_if_repeated("cut", pairs, cut)
+        return self._cut(pairs, "cut", None, for_)
 
     def restore(self, links: Links) -> None:
         """Restore these links, whoever cut them."""
@@ -69,7 +72,9 @@ class LinkVerbs(Stage):
     def isolate(self, target: Links, *, for_: str | float | None = None) -> Fault:
         """Cut all links of these nodes, in both directions."""
         nodes = self._select_connected(target)
-        return self._cut(self.links_around(nodes), "isolate", nodes, for_)
+        pairs = self.links_around(nodes)
+        self._warn_if_repeated("isolate", pairs, list_affected(self._cut_by))
+        return self._cut(pairs, "isolate", nodes, for_)
 
     def _select_connected(self, target: Links) -> list[str]:
         """Select nodes. Random words skip those whose links are cut."""
@@ -196,7 +201,6 @@ class LinkVerbs(Stage):
             left.clear()
 
         self.prepare_fault()
-        self._warn_if_repeated(verb, pairs, list_affected(self._cut_by))
         self.remember_words(number, pairs)
         return self.fault(verb, [f"{a}->{b}" for a, b in pairs] if of is None else of, undo, for_, begin)
 

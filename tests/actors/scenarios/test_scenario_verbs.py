@@ -781,11 +781,10 @@ def test_groups_are_as_large_as_they_say(sim: Simulation):
 
 
 def test_without_a_leader_the_step_says_what_to_do():
-    with (
-        Simulation(seed=1) as sim,
-        pytest.raises(StepFailed, match="wait for it with `eventually: leader is not None`"),
-    ):
-        sim.isolate("leader")
+    with Simulation(seed=1) as sim:
+        sim.crash("majority")
+        with pytest.raises(StepFailed, match="wait longer with `eventually: leader is not None`"):
+            sim.isolate("leader")
 
 
 def test_a_cluster_that_does_not_settle_breaks_the_promise_to_converge():
