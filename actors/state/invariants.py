@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import numpy as np
 
+from .specs.volumes import LOST, Volume, is_anonymous
 from .tables.cluster_tables import ClusterTables
 from .tables.tasks import Rows
+from .tables.volumes import VolumeTable
 from .tasks.plans import MAX_SLOT
+from .values.copies import Pool
 from .values.number_runs import distinct
+from .values.standbys import MEMBERS, Database
 from .values.task_states import TaskState
 
 
@@ -29,6 +33,7 @@ def check(tables: ClusterTables) -> None:
     ready = nodes.ready[t.node[wanted]]
     _check_counts(tables, wanted[ready], wanted[~ready])
     _check_indexes(tables)
+    _check_data(tables)
 
 
 def _check_capacity(tables: ClusterTables, wanted: Rows) -> None:
@@ -83,3 +88,62 @@ def _check_indexes(tables: ClusterTables) -> None:
     for node in tables.nodes.records:
         found = t.of_node(node.number).rows
         assert np.array_equal(found, np.flatnonzero(t.node == node.number)), f"{node.name}: tasks not found"
+
+
+def _check_data(tables: ClusterTables) -> None:
+    """Check what the records of volumes, backups, pools, moves and standbys state about themselves."""
+    volumes = tables.volumes
+    for volume in volumes.places.values():
+        _check_volume(volume)
+    for record in tables.backups.values():
+        assert record.seen_on is not None or not record.is_missing, f"{record.volume} is missing on no engine"
+    for pool in volumes.pools.values():
+        _check_pool(pool, volumes)
+    if volumes.moving.moves:
+        _check_moves(volumes)
+    for database in tables.databases.values():
+        _check_database(database)
+
+
+def _check_volume(volume: Volume) -> None:
+    assert volume.engines, f"{volume} is nowhere"
+    assert LOST not in volume.engines or len(volume.engines) == 1, f"{volume} is both lost and on an engine"
+    assert volume.is_used or not volume.has_data, f"{volume} has data, but was never used"
+    assert not volume.is_spare or is_anonymous(volume.name), f"{volume} is spare, but has a name"
+
+
+def _check_pool(pool: Pool, volumes: VolumeTable) -> None:
+    assert pool.id <= pool.epoch <= pool.revision, f"{pool} has its log entries out of order"
+    assert len(set(pool.engines)) == len(pool.engines), f"{pool} gives an engine two roles"
+    for name in pool.volumes:
+        place = volumes.places.get(name)
+        assert place is not None and place.engines == (pool.source,), f"{place} is not at the source of {pool}"
+    for target in pool.targets:
+        assert target.has_copy or not target.heir_since, f"{pool} has an heir without a copy"
+    assert pool.successor is None or pool.successor in pool.target_engines, f"the successor of {pool} is no target"
+    assert pool.successor is not None or not pool.is_chosen, f"{pool} is chosen without a successor"
+    assert pool.converting or not pool.is_unused, f"{pool} is unused, but converts nothing"
+    assert pool.handover is None or pool.volumes, f"{pool} hands over no volumes"
+
+
+def _check_moves(volumes: VolumeTable) -> None:
+    moving: list[str] = []
+    for move in volumes.moving.moves.values():
+        assert move.source != move.target, f"{move} leads to its source"
+        assert move.first_round <= move.round, f"{move} is before its first round"
+        if move.problem:
+            continue
+        for name in move.volumes:
+            place = volumes.places.get(name)
+            assert place is None or move.source in place.engines, f"{place} has left the source of {move}"
+            assert name not in moving, f"{name} is in two moves"
+            moving.append(name)
+
+
+def _check_database(database: Database) -> None:
+    service, group = database.service, database.group  # The record itself has a secret.
+    engines = [engine for engine in database.engines if engine is not None]
+    assert len(database.engines) == MEMBERS, f"{service} has {len(database.engines)} members"
+    assert len(set(engines)) == len(engines), f"members of {service} share an engine: {engines}"
+    assert group.primary is None or group.line[-1][0] == group.epoch, f"the primary of {service} has another epoch"
+    assert group.primary is None or group.founder in (None, group.primary), f"{service} has not elected its founder"

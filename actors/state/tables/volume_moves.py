@@ -31,6 +31,7 @@ class VolumeMove(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     Invariants:
     - `source` and `target` differ, and `first_round <= round`.
     - While the move is under way, the place of its volumes stays at `source`, and no other move has any of them.
+      A volume that no replica has used has no place until it arrives.
     - A move with a `problem` has ended, and holds no replica back.
     """
 
