@@ -67,6 +67,15 @@ def take_buffered_bytes(connection: Any) -> bytes:
     return b""
 
 
+def read_frames(connection: Any) -> Iterator[tuple[int, bytes]]:
+    """Read the output of an attached command until it ends, each part with the number of its stream. The SDK's own
+    stream loses what has arrived together with the headers, which on a busy machine can be all of it."""
+    unwrap_socket(connection).settimeout(None)
+    reader = connection._response.raw._fp.fp
+    while header := reader.read(_FRAME_HEADER_BYTES):
+        yield header[0], reader.read(int.from_bytes(header[4:], "big"))
+
+
 def close_attachment(attached: Any) -> None:
     """Close the socket or the stream of a command, with its response. The SDK leaves that to the garbage collector,
     which closes the parts in the wrong order, so that Python 3.13 and later print a traceback."""

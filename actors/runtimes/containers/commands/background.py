@@ -8,8 +8,10 @@ from threading import Thread
 from ...interface import EngineAway
 from ...restic.commands import Result
 from ..client.api import EngineApi, EngineFailure
-from ..client.sdk_internals import close_attachment
+from ..client.sdk_internals import close_attachment, read_frames
 from .exit_codes import GONE, read_exit_code
+
+_STDOUT = 1
 
 
 class BackgroundCommand:
@@ -28,13 +30,12 @@ class BackgroundCommand:
     def _read(self) -> None:
         try:
             with self.api.client() as client:
-                stream = client.exec_start(self.id, stream=True, demux=True)
+                connection = client.exec_start(self.id, socket=True)
                 try:
-                    for output, errors in stream:
-                        self._output += output or b""
-                        self._errors += errors or b""
+                    for stream, data in read_frames(connection):
+                        (self._output if stream == _STDOUT else self._errors).extend(data)
                 finally:
-                    close_attachment(stream)
+                    close_attachment(connection)
         except (EngineAway, EngineFailure) as failure:
             self._failure = failure
 
