@@ -583,7 +583,7 @@ KINDS: Mapping[str, Kind] = {
     "volume-dropped": Kind(
         severity="warning",
         sentence="The data of {service} in {path} is left behind: its new image no longer declares a volume there.",
-        reason="To use that data again, add `- {path}` to the service's `volumes`, and deploy it.",
+        reason="{reason}",
         about="{service} {path}",
     ),
     "backup-failed": Kind(
@@ -644,9 +644,11 @@ KINDS: Mapping[str, Kind] = {
     ),
     "repository-lost-data": Kind(
         severity="warning",
-        sentence="The repository of {volume} has lost data, so earlier backups may be damaged.",
-        reason="The last backup is complete. Remove any rule that lets the bucket's files expire, and use `keep`.",
-        command="raftyard volume backups {volume}",
+        sentence="The repository of {owners} has lost data, so earlier backups may be damaged.",
+        reason="New backups are complete, so make them now. Remove any rule that lets the files of {to} expire. This "
+        "ends with the first backup that finds no damaged ones, and until then, `keep` frees no space. See "
+        "docs/backups.md#if-a-repository-loses-data.",
+        about="{to}",
     ),
     "backup-without-copy": Kind(
         severity="notice",

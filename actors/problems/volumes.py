@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from ..responses import ProblemView
-from ..state.specs.databases.backups import list_unpaused_databases
+from ..state.specs.databases.backups import is_data_path, list_unpaused_databases
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import is_mounted
 from ..state.tables.services import Service
@@ -15,6 +15,10 @@ from .words import sentence
 
 DROPPED_MS = 24 * 3_600_000
 """How long after a deployment the status names a volume that it has left behind."""
+_DATABASE_ADVICE = (
+    "The database has started empty, unless you have moved its data. To get the data back, return to the previous "
+    "image, and then move it with a dump. See docs/backups.md#database-dumps."
+)
 
 
 def move_problems(moves: Iterable[VolumeMove]) -> Iterator[ProblemView]:
@@ -33,7 +37,10 @@ def dropped_volume_problems(services: Iterable[Service], wall_ms: int) -> Iterat
             continue
         for path in service.dropped_paths:
             if not is_mounted(service.spec, path):
-                yield problem("volume-dropped", service=service.name, path=path)
+                advice = f"To use that data again, add `- {path}` to the service's `volumes`, and deploy it."
+                yield problem("volume-dropped", service=service.name, path=path, reason=advice)
+            elif is_data_path(service.spec, path):
+                yield problem("volume-dropped", service=service.name, path=path, reason=_DATABASE_ADVICE)
 
 
 def unpaused_problems(specs: Sequence[ServiceSpec]) -> Iterator[ProblemView]:

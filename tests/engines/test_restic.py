@@ -6,17 +6,20 @@ import socket
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPResponse
 from pathlib import Path
 from queue import SimpleQueue
-from threading import Event, Thread
+from threading import Event, Thread, current_thread
 
 import pytest
-from engine_case import HOME, output, wanted
+from engine_case import HOME, ask_engine, output, wanted
 from restic_case import DATA, repository_in, start, task
 from waiting import until
 from yard_process import free_base
 
 from raftyard.actors.runtimes.containers.access.policy import Policy
+from raftyard.actors.runtimes.containers.client.sdk_internals import unwrap_socket
+from raftyard.actors.runtimes.containers.commands.background import BackgroundCommand
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import (
     BackupControl,
@@ -123,6 +126,54 @@ def test_a_pause_does_not_freeze_a_health_check_that_is_starting(containers: Doc
         finally:
             is_over.set()
     assert containers.is_healthy(seen, check) == ""
+
+
+@pytest.mark.parametrize("containers", ["docker"], indirect=True)
+def test_a_pause_lasts_until_its_last_backup_ends_and_commands_wait_for_that(containers, tmp_path: Path) -> None:
+    id, to = start(containers, 1, "sleep 1000"), repository_in(tmp_path)
+
+    def read_state() -> str:
+        return ask_engine(containers._api.url, "inspect", "--format", "{{.State.Status}}", id)
+
+    with ThreadPoolExecutor() as pool:
+        with containers.volumes.backups.pauses.paused([id]):
+            command = pool.submit(containers.volumes.back_up, task("prepare", to, before=("true",)))
+            containers.volumes.back_up(task("backup", to, pause=True))
+            assert (read_state(), command.done()) == ("paused", False)
+        command.result()
+    assert read_state() == "running"
+
+    ask_engine(containers._api.url, "pause", id)
+    containers.volumes.back_up(task("backup", to, pause=True))
+    assert read_state() == "paused", "the pause of a user is not ours to end"
+    ask_engine(containers._api.url, "unpause", id)
+
+
+@pytest.mark.parametrize("containers", ["docker"], indirect=True)
+def test_a_copy_during_which_a_container_has_run_is_not_a_backup(containers, tmp_path: Path, monkeypatch) -> None:
+    id, catch_up = start(containers, 1, "sleep 1000"), LocalCopy.catch_up
+
+    def unpause_and_copy(copy: LocalCopy, limit: Limit):
+        ask_engine(containers._api.url, "unpause", id)
+        return catch_up(copy, limit)
+
+    monkeypatch.setattr(LocalCopy, "catch_up", unpause_and_copy)
+    with pytest.raises(EngineConflict, match="during the pause"):
+        containers.volumes.back_up(task("backup", repository_in(tmp_path), pause=True))
+
+
+def test_output_that_arrives_together_with_the_headers_is_not_lost(containers, monkeypatch) -> None:
+    """That happens if the server only gets a processor again after the command has ended."""
+    id, begin = start(containers, 1, "sleep 1000"), HTTPResponse.begin
+
+    def begin_late(response: HTTPResponse) -> None:
+        if current_thread().name == "raftyard-command":
+            waiting = unwrap_socket(response.fp.raw)
+            until(lambda: b"hello" in waiting.recv(10_000, socket.MSG_PEEK))
+        begin(response)
+
+    monkeypatch.setattr(HTTPResponse, "begin", begin_late)
+    assert BackgroundCommand(containers._api, id, ("echo", "hello"), {}).wait(60) == (0, "hello\n", "")
 
 
 def test_the_command_before_the_copy_is_ended_after_its_time(runtime: Runtime, tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ The volume is a directory, as for processes, and restic is real. `instead` runs 
 """
 
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -12,12 +13,13 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from restic_case import RESTIC, repository_in, restic
+from restic_case import RESTIC, repository_in, restic, task
 from restic_volume import ACL, Volume, describe_tree
 from waiting import until
 
 from raftyard.actors.runtimes.interface import BackupControl, EngineConflict, EngineRefused
 from raftyard.actors.runtimes.processes import background
+from raftyard.actors.runtimes.processes.volume_backups import VolumeBackups
 from raftyard.actors.runtimes.restic import commands, repository
 from raftyard.actors.runtimes.restic.commands import Limit
 from raftyard.actors.state.specs.backups import Keep
@@ -26,6 +28,20 @@ pytestmark = [pytest.mark.engines, pytest.mark.skipif(RESTIC is None, reason="ap
 
 FAILS = "echo the connection was lost >&2; exit 1"
 HANGS = 'touch "$HERE/hangs"; exec sleep 1000'
+
+
+def lose_packs(volume: Volume, size: str) -> None:
+    subprocess.run(["find", volume.to / "data", "-type", "f", "-size", size, "-delete"], check=True)
+    shutil.rmtree(volume.folder / "cache")
+
+
+def damage_a_backup(volume: Volume) -> str:
+    """Return the ID of a backup whose photo is neither in the repository nor in the volume any more."""
+    (volume.data / "photo").write_bytes(os.urandom(100_000))
+    id = volume.run("backup")[-1].id
+    (volume.data / "photo").unlink()
+    lose_packs(volume, "+50k")
+    return id
 
 
 # -- backups
@@ -52,6 +68,7 @@ def test_a_snapshot_with_unread_files_is_not_a_backup(volume: Volume) -> None:
     with pytest.raises(EngineRefused, match="input/output error"):
         volume.run("backup")
     assert volume.run("list") == before
+    assert before[0].id in restic(volume.to, "snapshots", "latest", "--host", "shop_data")
     volume.instead("backup\\ --host*", '$real "$@"; echo "error: lstat pid: no such file or directory" >&2; exit 3')
     assert len(volume.run("backup")) == len(restic(volume.to, "list", "snapshots", "-q").split()) == 2
 
@@ -69,13 +86,11 @@ def test_an_upload_that_was_pruned_has_failed_and_the_next_one_is_complete(volum
 
 
 @pytest.mark.parametrize("pause", [False, True])
-@pytest.mark.parametrize("lost", ["+50k", "+0"], ids=["a file", "everything"])
-def test_data_that_the_repository_has_lost_is_uploaded_again(volume: Volume, lost: str, pause: bool) -> None:
+def test_everything_is_uploaded_again_if_the_repository_has_lost_all_data(volume: Volume, pause: bool) -> None:
     (volume.data / "photo").write_bytes(os.urandom(100_000))
     volume.settle()
     assert not volume.run("backup", pause=pause)[-1].follows_repair
-    subprocess.run(["find", volume.to / "data", "-type", "f", "-size", lost, "-delete"], check=True)
-    shutil.rmtree(volume.folder / "cache")
+    lose_packs(volume, "+0")
 
     made = volume.run("backup", pause=pause)[-1]
 
@@ -83,24 +98,59 @@ def test_data_that_the_repository_has_lost_is_uploaded_again(volume: Volume, los
     assert volume.read_backup(made.id) == describe_tree(volume.data)
 
 
-@pytest.mark.parametrize("lost", ["+50k", "+0"], ids=["a file", "everything"])
-def test_a_damaged_backup_is_named_as_the_reason_why_no_space_is_freed(volume: Volume, lost: str) -> None:
+def test_a_loss_is_remembered_although_the_backup_that_repairs_it_fails(volume: Volume) -> None:
+    damaged = damage_a_backup(volume)
+    volume.instead("backup\\ --host*", FAILS)
+    with pytest.raises(EngineRefused):
+        volume.run("backup")
+    volume.as_usual()
+    control = BackupControl()
+
+    assert volume.run("backup", release=7)[-1].follows_repair
+    assert volume.run("backup", keep=Keep(last=2), kept_snapshots=(damaged,), control=control)[-1].follows_repair
+    assert not control.cleanup_problem, "the loss is reported once"
+
+    restic(volume.to, "forget", damaged)
+    assert not volume.run("backup")[-1].follows_repair
+    assert "raftyard:loss" not in restic(volume.to, "snapshots")
+
+
+def test_a_loss_that_somebody_else_has_repaired_is_found_by_keep_and_by_the_check(volume: Volume) -> None:
+    damaged = damage_a_backup(volume)
+    restic(volume.to, "rebuild-index")
     volume.run("backup")
-    (volume.data / "photo").write_bytes(os.urandom(100_000))
-    earlier = {backup.id for backup in volume.run("backup")}
-    subprocess.run(["find", volume.to / "data", "-type", "f", "-size", lost, "-delete"], check=True)
-    shutil.rmtree(volume.folder / "cache")
-    (volume.data / "photo").unlink()
     control = BackupControl()
 
-    listed = {backup.id for backup in volume.run("backup", keep=Keep(last=2), control=control)}
+    made = volume.run("backup", keep=Keep(last=1), kept_snapshots=(damaged,), control=control)[-1]
+    assert "`restic forget`" in control.cleanup_problem and "append-only" not in control.cleanup_problem
 
-    assert "`restic forget`" in control.cleanup_problem
-    assert "append-only" not in control.cleanup_problem
-    restic(volume.to, "forget", *(earlier & listed))
+    volume.run("check", snapshot=made.id)
+    assert volume.run("backup")[-1].follows_repair
+
+
+def test_unfinished_snapshots_of_version_0_8_do_not_count_and_are_deleted(volume: Volume) -> None:
+    """Those have the date on which they were made."""
+    kept = volume.run("backup")[-1]
+    for _ in range(2):
+        restic(volume.to, "backup", "--host", "shop_data", "--tag", "unfinished", str(volume.data))
+
+    listed = volume.run("backup", keep=Keep(last=2), pause=True)
+
+    assert kept in listed
+    assert len(restic(volume.to, "list", "snapshots", "-q").split()) == len(listed)
+
+
+def test_a_cancelled_restic_leaves_no_lock(volume: Volume) -> None:
+    """It does not remove one that it has only just taken. A killed one shows that reliably."""
+    lock = 'until [ -n "$(ls "$HERE/backups/locks" | grep -v tmp)" ]; do :; done; kill -STOP $$; touch "$HERE/hangs"'
+    volume.instead("prune*", f"({lock}) &")
     control = BackupControl()
-    volume.run("backup", keep=Keep(last=1), control=control)
-    assert not control.cleanup_problem
+    volume.run("backup")
+    with ThreadPoolExecutor() as pool:
+        pool.submit(volume.run, "backup", keep=Keep(last=1), control=control)
+        until((volume.folder / "hangs").exists)
+        control.is_cancelled = True
+    assert not [*(volume.to / "locks").iterdir()]
 
 
 def test_the_lock_of_a_machine_with_the_same_name_stays_until_it_is_stale(volume: Volume, monkeypatch) -> None:
@@ -139,6 +189,25 @@ def test_without_a_local_copy_the_last_changes_are_uploaded_during_the_pause(vol
     assert len(restic(volume.to, "list", "snapshots", "-q").split()) == 2
     assert made.history
     assert made.no_copy_reason == "unshare: Operation not permitted"
+
+
+def test_without_a_local_copy_the_pause_only_reads_what_has_changed(volume: Volume) -> None:
+    volume.forbid_copies()
+    volume.instead("backup\\ --host*", '$real "$@" | tee -a "$HERE/said"; exit')
+    volume.run("backup", pause=True)
+    (volume.data / "photo").write_text("new")
+    volume.run("backup", pause=True)
+    counts = re.findall(r"Files: +(\d+) new, +0 changed, +(\d+) unmodified", (volume.folder / "said").read_text())
+    assert counts == [("1", "0"), ("0", "1"), ("1", "1"), ("0", "2")]
+
+
+def test_an_upload_during_which_a_replica_has_started_is_not_a_backup(volume: Volume, sleeper) -> None:
+    before, paused = volume.run("list"), volume.folder / "paused"
+    volume.forbid_copies()
+    backups = VolumeBackups(paused)
+    with pytest.raises(EngineConflict, match="has started during the pause"):
+        backups.run(task("backup", volume.to, pause=True), volume.data, lambda: volume.groups * paused.exists())
+    assert volume.run("list") == before
 
 
 def test_a_release_ends_its_pause_early_and_leaves_no_backup(volume: Volume, sleeper, monkeypatch) -> None:

@@ -240,7 +240,7 @@ EXAMPLES = {
         "backup-not-paused", volume="data", advice="Remove `pause: false`."
     ),
     "The repository of data has lost data, so earlier backups may be damaged.": problem(
-        "repository-lost-data", service="db", volume="data"
+        "repository-lost-data", service="db", owners="data", to="/mnt/backups"
     ),
     "The last backup of data paused its services during the upload.": problem(
         "backup-without-copy", service="db", volume="data", why="the disk has too few free inodes"

@@ -18,6 +18,7 @@ from ...state.volumes.problems import with_login_hint
 from ..services.cron_schedules import due_after, shown
 from .backup_gaps import find_gaps
 from .backups import waiting_for
+from .repository_losses import find_losses
 from .restore_choice import choose_backup, has_missed_two
 
 SHOWN_MS = 24 * 3_600_000
@@ -34,6 +35,7 @@ def backups_view(
         return None
     records = state.volumes.backups()
     record = records.get(volume) or BackupRecord(volume=volume, handled_ms=0)
+    record = record.without_outdated_problem(backup.settings)
     job = record.job
     key = state.volumes.backup_key() if backup.settings.is_sftp else None
     is_due = (record.must_list or (volume not in records and state.node_table().has_real)) and not record.problem
@@ -103,6 +105,7 @@ def add_backup_summaries(
         if backup is None:
             continue
         record = records.get(backup.volume) or BackupRecord(volume=backup.volume, handled_ms=wall_ms)
+        record = record.without_outdated_problem(backup.settings)
         newest, passed_ms = record.newest, record.passed_ms
         summary: BackupSummary = {
             "count": len(record.snapshots or ()) + record.unlisted,
@@ -184,10 +187,12 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
     records, backed_up = state.volumes.backups(), state.volumes.backed_up()
     if backed_up:
         yield from find_gaps(state, backed_up)
+    yield from find_losses(state, backed_up)
     for backup in backed_up:
         record = records.get(backup.volume)
         if record is None:
             continue
+        record = record.without_outdated_problem(backup.settings)
         if cleanup_problem := _find_cleanup_problem(backup, record):
             reason = sentence(cleanup_problem)
             yield problem("backup-cleanup-failed", service=backup.service, volume=backup.volume, reason=reason)
@@ -222,8 +227,6 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
         if record.repeated_jobs and wall_ms - record.restored_ms < NOTIFIED_S * 1_000:
             jobs = some(record.repeated_jobs, "job")
             yield problem("jobs-repeated", jobs=jobs, volume=backup.volume, time_ms=record.restored_ms)
-        if newest is not None and newest.follows_repair:
-            yield problem("repository-lost-data", service=backup.service, volume=backup.volume)
         if newest is not None and newest.no_copy_reason and backup.settings.pause:
             yield problem(
                 "backup-without-copy", service=backup.service, volume=backup.volume, why=newest.no_copy_reason

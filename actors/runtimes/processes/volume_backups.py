@@ -51,7 +51,7 @@ class VolumeBackups:
     ) -> Iterator[LocalPlace]:
         with ExitStack() as stack:
             private = Path(stack.enter_context(TemporaryDirectory(prefix=_PRIVATE, dir=self._paused.parent)))
-            place = LocalPlace(task, data, private, lambda: self._pause(place, groups()))
+            place = LocalPlace(task, data, private, lambda: self._pause(place, groups))
             if has_copy:
                 place.add_copy()
             if task.kind == "restore":
@@ -60,9 +60,10 @@ class VolumeBackups:
             yield place
 
     @contextmanager
-    def _pause(self, place: LocalPlace, groups: Sequence[int]) -> Iterator[None]:
+    def _pause(self, place: LocalPlace, list_groups: Callable[[], Sequence[int]]) -> Iterator[None]:
         end = partial(self._end, place)
         with self._one_pause:
+            groups = list_groups()
             atexit.register(end)  # A server that is stopped does not wait for backups.
             replace_file(self._paused, " ".join(map(str, groups)).encode())
             try:
@@ -70,6 +71,8 @@ class VolumeBackups:
                     with suppress(ProcessLookupError):
                         os.killpg(group, signal.SIGSTOP)
                 yield
+                if not {*list_groups()} <= {*groups}:
+                    raise EngineConflict("a replica with the volume has started during the pause")
             finally:
                 self._continue()
                 atexit.unregister(end)

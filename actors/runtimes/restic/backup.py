@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from urllib.parse import quote
 
 from ...state.values.volume_backups import EMPTY, Snapshot
-from ..interface import BackupTask, EngineRefused
+from ..interface import BackupTask, EngineConflict, EngineRefused, Pauses
 from ..shell_scripts import read_script
 from . import output
 from .cleanup import apply_retention, with_room
 from .commands import Limit, Result, limit_pause
 from .confirmation import confirm_snapshot, verify_index, void_snapshot
-from .local_copy import LocalCopy, NoLocalCopy, options_after_copy
+from .local_copy import LocalCopy, NoLocalCopy, choose_parent
 from .repository import TIMED_OUT, Repository
 
 SHORT_UPLOAD_S = 20.0
@@ -53,10 +54,10 @@ def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> No
     if place.source != place.data:
         result = _upload_copy(repository, tags)
     elif pauses:
-        _upload_early(repository)
-        result = _run_paused(repository, lambda limit: repository.upload(_PAUSED_UPLOAD, tags, limit=limit))
+        upload = partial(repository.upload, _PAUSED_UPLOAD, tags, "--parent", _upload_early(repository))
+        result = _run_paused(repository, lambda limit: upload(limit=limit))
     else:
-        result = repository.upload("the upload", tags, *options_after_copy(repository))
+        result = repository.upload("the upload", tags, *choose_parent(repository))
     confirm_snapshot(repository, result, indexes)
 
 
@@ -95,34 +96,45 @@ def _upload_copy(repository: Repository, tags: tuple[str, ...]) -> Result:
     return result
 
 
-def _upload_early(repository: Repository) -> None:
+def _upload_early(repository: Repository) -> str:
+    """Upload the volume while its services run, and return the ID of the last snapshot."""
     short_s = limit_pause(repository.task).ends_itself_s or SHORT_UPLOAD_S
-    options = options_after_copy(repository)
+    options = choose_parent(repository)
     for _ in range(MAX_EARLY_UPLOADS):
         began_s = time.monotonic()
         # Writing to a mapped page only changes the time of its file if the page was clean. Otherwise, restic would
         # take the file for unchanged the next time.
         repository.checked(repository.script('sync -f "$DATA"', "writing the volume to its disk", limit=_SYNC))
-        result = repository.upload("the upload before the pause", (output.UNFINISHED,), *options)
-        if not output.saved_id(result):
-            repository.checked(result._replace(code=1))
+        id = output.saved_id(repository.upload_unfinished(*options))
         if time.monotonic() - began_s < short_s:
-            return
-        options = ()
+            break
+        options = "--parent", id
+    return id
 
 
 def _run_paused(repository: Repository, command: Callable[[Limit], Result]) -> Result:
     """Run a command while the volume's services are paused."""
     pauses, limit = repository.task.control.pauses, limit_pause(repository.task)
-    pauses.begun += 1
+    result = None
     try:
-        with repository.place.paused():
+        with _counted(pauses), repository.place.paused():
             result = command(limit)
-    finally:
-        pauses.ended += 1
+    except EngineConflict:
+        if result is not None:  # Something may have written meanwhile.
+            void_snapshot(repository, output.saved_id(result))
+        raise
     if limit.ends_itself_s and result.code in TIMED_OUT:
         void_snapshot(repository, output.saved_id(result))
         reason = repository.task.control.no_copy_reason
         cause = f", because it could not make a local copy: {reason}" if reason else ""
         raise EngineRefused(f"it would have paused its services for more than 5 s{cause}")
     return result
+
+
+@contextmanager
+def _counted(pauses: Pauses) -> Iterator[None]:
+    pauses.begun += 1
+    try:
+        yield
+    finally:
+        pauses.ended += 1

@@ -36,16 +36,17 @@ def apply_retention(repository: Repository, min_expired: int = 1) -> tuple[Snaps
         except EngineConflict:
             pass  # Another program is using the repository, so this is left to the next backup.
         except EngineRefused as error:
-            control.cleanup_problem = "" if control.is_cancelled else _explain_failure(str(error))
+            control.cleanup_problem = "" if control.is_cancelled else _explain_failure(repository, str(error))
         with suppress(EngineRefused):  # Some may be gone nevertheless.
             listing = repository.snapshots()
     return tuple(stored.as_backup() for stored in listing.backups)
 
 
-def _explain_failure(reason: str) -> str:
-    if output.names_missing_data(reason):
-        return _DAMAGED_BACKUP
-    return f"{reason.rstrip('.')}. If the repository is append-only, remove `keep`"
+def _explain_failure(repository: Repository, reason: str) -> str:
+    if not output.names_missing_data(reason):
+        return f"{reason.rstrip('.')}. If the repository is append-only, remove `keep`"
+    # A known loss is reported once, for the whole repository.
+    return "" if repository.task.control.has_repaired else _DAMAGED_BACKUP
 
 
 def with_room(repository: Repository, upload: Callable[[], T]) -> T:
@@ -108,7 +109,6 @@ def _list_expired(repository: Repository, listing: output.Listing, *, spares_rec
     if spares_recent:
         recent = retention.select_recent(backups, task.settings.keep, time.time_ns() // 1_000_000)
         kept |= {backup.id for backup in recent}
-    # A snapshot that voids another one comes later than it, so it is never deleted earlier.
     expired = [*listing.worthless, *[stored for stored in listing.backups if stored.id[:8] not in kept]]
     return [stored.id for stored in expired[:MAX_FORGOTTEN]]
 

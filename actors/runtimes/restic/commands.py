@@ -51,7 +51,7 @@ class Place(Protocol):
         """Let the volume grow, or return False if it cannot. May raise EngineRefused with the reason instead."""
 
     def paused(self) -> AbstractContextManager[None]:
-        """Pause the replicas that use the volume."""
+        """Pause the replicas that use the volume. Raises EngineConflict at the end if one may have run meanwhile."""
 
 
 class Limit(NamedTuple):

@@ -13,6 +13,7 @@ from ..shell_scripts import read_script
 from .backup import back_up
 from .commands import Command, Limit, Place, TimeIsUp, finish
 from .local_copy import NoLocalCopy, install_program
+from .losses import look_for_loss
 from .repository import Repository
 from .restore import find_backup, restore
 from .ssh import logged_in
@@ -48,7 +49,10 @@ def open_repository(task: BackupTask, place: Place, folder: Path) -> Iterator[Re
     """Provide the task's repository, and log in if it needs that."""
     repository = Repository(place, task)
     with logged_in(repository, folder / KNOWN_HOSTS) if task.settings.is_sftp else nullcontext():
-        yield repository
+        try:
+            yield repository
+        finally:
+            repository.remove_abandoned_lock()
 
 
 def carry_out(
@@ -81,6 +85,7 @@ def _carry_out_in(task: BackupTask, place: Place, folder: Path) -> tuple[Snapsho
         if not repository.open():
             return ()
         if task.kind == "check":
+            look_for_loss(repository)
             repository.read_back(task.snapshot)
             return None
         return tuple(stored.as_backup() for stored in repository.snapshots().backups)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 
 import msgspec
 
@@ -13,14 +14,26 @@ from .commands import FINISHING, OPENING, TRANSFER, Limit, Place, Result, TimeIs
 OLDEST = "0.14"
 STALE_MS = 31 * 60_000
 """restic renews its locks every five minutes, and regards them as stale after thirty."""
-_RESTIC = 'command -v restic >/dev/null || exit 127; exec {timeout} restic "$@"'
+_RESTIC = (
+    "command -v restic >/dev/null || exit 127; "
+    """exec {timeout} sh -c 'echo $$ 2>/dev/null >"$0"; exec restic "$@"' "{pid_file}" "$@" """
+)
+_PID_FILE = "$PRIVATE/restic.pid"
+_TIDYING = Limit(total_s=10, idle_s=10, stuck_s=10, can_cancel=False)
 TIMED_OUT = (124, 137)
 """The exit codes of `timeout` after it has interrupted or killed its command."""
 _INSTALL = f"restic is not installed here; install version {OLDEST} or newer, for example with: apt install restic"
 
+_LONG_AGO = ("--time", "2000-01-01 00:00:00")
+"""The date of snapshots that are not backups. restic therefore never takes one for the `latest` backup, and they
+displace none in `restic forget --keep-last`."""
+# The date makes the text unique, so that it does not depend on data that may be lost.
+_NOTE = 'text=$1 && shift && echo "$text $(date +%FT%T.%N)" | restic backup --quiet --force --stdin "$@"'
+
 
 class _Lock(msgspec.Struct):
     time: str
+    pid: int = 0
 
 
 def environment(task: BackupTask, repository: str) -> dict[str, str]:
@@ -39,6 +52,8 @@ class Repository:
         self.task = task
         self.variables: dict[str, str] = {}
         """Added to the environment of commands."""
+        self._was_interrupted = False
+        """Whether a restic that may have had a lock was interrupted. `_PID_FILE` then keeps its process ID."""
 
     def script(self, text: str, what: str, *words: str, limit: Limit = TRANSFER, secret: str = "") -> Result:
         """Run a script of the shell, with the place's directories in $DATA and $SOURCE, and `secret` in $SECRET."""
@@ -53,12 +68,22 @@ class Repository:
     def restic(self, what: str, *words: str, limit: Limit = TRANSFER) -> Result:
         """Run restic. If another program has locked the repository, and its locks turn out to be stale, run it
         again."""
-        script = _RESTIC.format(timeout=limit.timeout_command)
-        result = self.script(script, what, *words, limit=limit)
+        result = self._run_restic(what, words, limit)
         if result.code == 127:
             raise EngineRefused(_INSTALL)
-        if output.is_locked(result) and limit is TRANSFER and self._unlock():
-            return self.script(script, what, *words, limit=limit)
+        if output.is_locked(result) and limit is TRANSFER and self._unlock(OPENING):
+            return self._run_restic(what, words, limit)
+        return result
+
+    def _run_restic(self, what: str, words: tuple[str, ...], limit: Limit) -> Result:
+        pid_file = "/dev/null" if self._was_interrupted else _PID_FILE
+        script = _RESTIC.format(timeout=limit.timeout_command, pid_file=pid_file)
+        try:
+            result = self.script(script, what, *words, limit=limit)
+        except EngineRefused:
+            self._was_interrupted |= "--no-lock" not in words
+            raise
+        self._was_interrupted |= result.code in TIMED_OUT
         return result
 
     def upload(self, what: str, tags: tuple[str, ...], *options: str, limit: Limit = TRANSFER) -> Result:
@@ -66,6 +91,22 @@ class Repository:
         data = self.place.data
         words = "backup", "--host", self.task.name, "--tag", ",".join(tags), "--exclude", f"{data}/.raftyard-new"
         return self.restic(what, *words, *options, data, limit=limit)
+
+    def upload_unfinished(self, *options: str) -> Result:
+        """Store a snapshot that only serves as the parent of a later one, which has to name it with `--parent`."""
+        result = self.upload("the upload before the pause", (output.UNFINISHED,), *options, *_LONG_AGO)
+        if not output.saved_id(result):
+            self.checked(result._replace(code=1))
+        return result
+
+    def add_note(self, host: str, tags: str, text: str) -> bool:
+        """Store a tiny snapshot with a text, and return whether that has worked."""
+        words = "--host", host, "--tag", tags, *_LONG_AGO
+        return not self.script(_NOTE, "writing to the repository", text, *words, limit=FINISHING).code
+
+    def try_to_forget(self, *ids: str) -> None:
+        """Delete snapshots, unless the repository is locked or append-only."""
+        self.restic("deleting a snapshot", "forget", "--quiet", *ids, limit=FINISHING)
 
     def read(self, what: str, *words: str) -> str:
         """Run a command that changes nothing, and therefore need not wait for a lock. Returns its output."""
@@ -99,7 +140,7 @@ class Repository:
         return output.read_snapshots(self.read("listing the backups", "snapshots", "--json", *own), name, project_name)
 
     def ids(self, kind: str) -> set[str]:
-        """List the repository's files of one kind: index, packs, snapshots or locks."""
+        """List the repository's files of one kind: index, packs or snapshots."""
         return set(self.read("reading the repository", "list", kind).split())
 
     def read_back(self, id: str) -> None:
@@ -112,13 +153,24 @@ class Repository:
         """Delete the data that no snapshot needs."""
         self.checked(self.restic("deleting old backups", "prune", "--quiet", *options))
 
-    def _unlock(self) -> bool:
-        """Remove all locks if they are all stale, and return whether that was done. A plain `restic unlock` would also
-        remove a fresh lock of another machine or container with the same host name, because it cannot see that
-        process."""
+    def remove_abandoned_lock(self) -> None:
+        """Remove the lock of a restic that we have interrupted. It leaves one if it had only just taken it, and that
+        would hold up deletions, or even all backups, until it is stale."""
+        if self._was_interrupted:
+            with suppress(EngineConflict, EngineRefused):
+                pid = self.script(f'cat "{_PID_FILE}"', "removing a lock", limit=_TIDYING).output.strip()
+                self._unlock(_TIDYING, ended_pid=pid)
+
+    def _unlock(self, limit: Limit, ended_pid: str = "") -> bool:
+        """Remove all locks if they are stale, or belong to our ended process, and return whether that was done. A plain
+        `restic unlock` would also remove a fresh lock of another machine or container with the same host name, because
+        it cannot see that process."""
         now_ms = time.time() * 1_000
-        for id in sorted(self.ids("locks")):
-            shown = self.restic("reading a lock", "cat", "lock", id, "--no-lock", limit=OPENING)
-            if not shown.code and now_ms - output.ms_of(msgspec.json.decode(shown.output, type=_Lock).time) < STALE_MS:
+        for id in self.checked(self.restic("reading the locks", "list", "locks", "--no-lock", limit=limit)).split():
+            shown = self.restic("reading a lock", "cat", "lock", id, "--no-lock", limit=limit)
+            if shown.code:
+                continue
+            lock = msgspec.json.decode(shown.output, type=_Lock)
+            if now_ms - output.ms_of(lock.time) < STALE_MS and str(lock.pid) != ended_pid:
                 return False
-        return not self.restic("removing stale locks", "unlock", limit=OPENING).code
+        return not self.restic("removing stale locks", "unlock", limit=limit).code

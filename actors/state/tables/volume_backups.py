@@ -100,6 +100,10 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
         """Check whether the last job had the address and the credentials of these settings."""
         return self.to == settings.to and self.access in ("", settings.access)
 
+    def without_outdated_problem(self, settings: VolumeBackup) -> BackupRecord:
+        """Return the record as users see it. A failure with other settings says nothing about these."""
+        return self if not self.problem or self.was_read_with(settings) else msgspec.structs.replace(self, problem="")
+
     @property
     def passed_ms(self) -> int:
         """When a backup was last restored successfully to check it. 0: never."""

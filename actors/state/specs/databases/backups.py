@@ -34,10 +34,13 @@ def find_data_mount(spec: ServiceSpec, anonymous: Sequence[str] = ()) -> Mount |
 
 def is_unmounted_data(spec: ServiceSpec, path: str) -> bool:
     """Check whether a volume at this path would have the files of a database, for which the spec mounts nothing."""
-    if not is_database_server(spec) or is_mounted(spec, path):
-        return False
-    mount = find_data_mount(spec, [path])
-    return mount is not None and normalized(mount.target) == normalized(path)
+    return not is_mounted(spec, path) and is_data_path(spec, path)
+
+
+def is_data_path(spec: ServiceSpec, path: str) -> bool:
+    """Check whether an anonymous volume at this path would have the files of a database, even inside another mount."""
+    mount = find_data_mount(spec, [path]) if is_database_server(spec) else None
+    return mount is not None and not mount.source and normalized(mount.target) == normalized(path)
 
 
 def holds_database(source: str, specs: Iterable[ServiceSpec]) -> bool:

@@ -31,11 +31,13 @@ BACKED_UP = {"x-raftyard": {"backup": {"to": ACCESS.to, "password": ACCESS.passw
 class FakeArchiver(Actor):
     problem = ""
     count = 0
+    finds_loss = False
 
     def on_receive(self, message: Any) -> None:
         problem = self.problem if message.attempt.settings.password == ACCESS.password else "wrong password"
         self.count += not problem
-        snapshot = None if problem else replace(SNAPSHOT, time_ms=message.attempt.began_ms)
+        made = replace(SNAPSHOT, time_ms=message.attempt.began_ms, follows_repair=self.finds_loss)
+        snapshot = None if problem else made
         result = replace(message.attempt, snapshot=snapshot, problem=problem)
         self.context.send(message.reply_to, NodeAnswer(ref=message.ref, node=ARCHIVER, value=result))
 
@@ -68,6 +70,21 @@ def test_backups_follow_their_schedule_and_the_status_says_when_there_are_none()
         yard.ask(r.StopClusterBackups())
         yard.run(EVERY_S + 5)
         assert archiver.count == 4
+
+
+def test_a_loss_is_reported_for_everything_in_the_repository_until_a_backup_finds_none() -> None:
+    with Protected() as yard:
+        yard.system.spawn(FakeArchiver, ARCHIVER)
+        yard.deploy(schedule="")
+        yard.back_up()
+        yard.run(1)
+        yard.system.peek(ARCHIVER).finds_loss = True
+        yard.ask(r.ScheduleClusterBackups(to=f"{ACCESS.to}/"))
+        [warning] = yard.problems()
+        assert warning.startswith("The repository of the cluster and of shop_data has lost data")
+        yard.run(1)
+        yard.back_up()
+        assert yard.problems() == []
 
 
 def test_services_wait_for_their_data_and_start_in_order_on_a_new_machine(tmp_path: Path) -> None:

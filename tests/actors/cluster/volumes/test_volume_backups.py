@@ -242,3 +242,30 @@ def test_a_restore_only_discards_the_present_data_on_request_and_backups_outlast
         assert len(yard.backups()["results"]) == 2
         with pytest.raises(Conflict, match="deploy its stack"):
             yard.ask(RestoreVolume(volume="shop_data"))
+
+
+@pytest.mark.parametrize("has_data", [False, True])
+def test_the_error_of_earlier_settings_ends_with_them(has_data: bool) -> None:
+    with Protected(has_data=False) as yard:
+        if has_data:
+            yard.put(schedule="")
+            yard.until(yard.where, 10)
+        yard.repositories.problem = "wrong password"
+        yard.put(schedule="", password="mistyped")
+        yard.until(lambda: "rong password" in str(yard.ask(DescribeHealth())))
+        yard.repositories.problem = ""
+        yard.put(schedule="")
+        assert "rong password" not in str([yard.ask(DescribeHealth()), yard.backups()])
+
+
+def test_a_failed_check_is_repeated_after_the_next_backup() -> None:
+    with Protected() as yard:
+        yard.deploy(schedule="")
+        yard.repositories.takes_s["check"] = 2
+        yard.back_up()
+        yard.until(lambda: yard.backups()["under_way"] == "check")
+        yard.repositories.problem = "a pack is damaged"
+        yard.until(yard.problems)
+        yard.repositories.problem = ""
+        yard.back_up()
+        yard.until(lambda: not yard.problems())
