@@ -33,16 +33,21 @@ psql -h db -U postgres -Atc 'call visit()'
 END
 chmod +x /tmp/www/cgi-bin/index.cgi
 exec httpd -f -p 80 -h /tmp/www"""
+_ADD_FILES = """cd /var/lib/postgresql/data && for n in $(seq "$1"); do
+    [ -d uploads/$((n / 1000)) ] || mkdir -p uploads/$((n / 1000))
+    echo "$n" >"uploads/$((n / 1000))/$n"
+done"""
 _TEXT = "repeat(md5(random()::text) || md5(random()::text), 16)"
 _SOME_ROWS = "array(select (random() * (select max(n) from orders))::int from generate_series(1, 10))"
 T = TypeVar("T")
 
 
 class Workload(NamedTuple):
-    """The size of the table `orders`, and what each request does."""
+    """The size of the table `orders`, what each request does, and how many small files rest beside the database."""
 
     mib: int
     statement: str
+    files: int = 0
 
 
 WORKLOADS = {
@@ -50,6 +55,7 @@ WORKLOADS = {
     "growing": Workload(950, f"insert into orders values (0, {_TEXT})"),
     "random": Workload(3072, f"update orders set text = {_TEXT} where n = any({_SOME_ROWS})"),
     "resting": Workload(3072, "insert into visits values (now())"),
+    "files": Workload(100, "insert into visits values (now())", files=100_000),
 }
 
 
@@ -72,6 +78,7 @@ class Shop:
         self._sql("create index on orders (n)")
         self._sql("vacuum freeze analyze")
         self._sql("checkpoint")
+        self.run("exec", "-n", "shop_db", "sh", "-c", _ADD_FILES, "sh", str(workload.files))
         self.set_statement(workload.statement)
         self.back_up()
 
@@ -194,7 +201,7 @@ def measure_workload(name: str, workload: Workload, runs: int) -> dict[str, Any]
 
 
 def run(options: Options) -> dict[str, Any]:
-    """`--percent 100 --runs 3`: the size of the tables, and the number of turns with each workload."""
+    """`--percent 100 --runs 3`: the size of the data, and the number of turns with each workload."""
     percent, runs = number(options, "percent", 100), number(options, "runs", 3)
     if "RAFTYARD_ENGINES" not in os.environ:
         raise UsageError("this needs an engine: .ci/engines run .venv/bin/python -m benchmarks release_backup")
@@ -202,6 +209,6 @@ def run(options: Options) -> dict[str, Any]:
     subprocess.run([ROOT / ".ci/engines", "import", os.environ["DOCKER_HOST"], "postgres"], check=True)
     figures: dict[str, Any] = {"runs": runs}
     for name, workload in WORKLOADS.items():
-        scaled = workload._replace(mib=workload.mib * percent // 100)
+        scaled = workload._replace(mib=workload.mib * percent // 100, files=workload.files * percent // 100)
         figures[name] = measure_workload(name, scaled, runs)
     return figures
