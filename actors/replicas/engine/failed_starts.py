@@ -69,7 +69,7 @@ class FailedStarts:
         if not self._table.wanted[replica.key].may_finish_start or not self._has_older_version(replica):
             return False
         self.starts[replica.id] = _FailedStart(
-            replica=replica,
+            replica=msgspec.structs.replace(replica, check_hosts=self._table.wanted[replica.key].check_hosts),
             check=check,
             port=port,
             until_ns=self._context.now_ns() + ns_from_s(MAX_FINISH_S),
