@@ -72,7 +72,7 @@ class Verbs(Client, ABC):
 
     _stage: LiveStage | VirtualStage | None
     _drains: dict[str, list[int]]
-    """The numbers of the drains without an end, by node. Only those that words such as `leader` have begun have one."""
+    """The numbers of the drains without an end, by node. A drain by name has no number."""
 
     @abstractmethod
     def _open_stage(self) -> LiveStage | VirtualStage:
@@ -217,7 +217,7 @@ class Verbs(Client, ABC):
         return simulation._select_unaffected("drain", target, drained)
 
     def _select_drained(self, target: list[str], simulation: Simulation) -> list[str]:
-        """Select the nodes for `activate`. A word means those that it has drained, with or without `for_`."""
+        """Select the nodes for `activate`. A word means the nodes that it has drained, with or without `for_`."""
         lasting = {name: list(numbers) for name, numbers in simulation._affected.drained.items() if numbers}
         for name, numbers in self._drains.items():
             lasting.setdefault(name, []).extend(numbers)

@@ -66,7 +66,7 @@ class EngineVerbs(Stage):
 
     def _list_faults(self) -> FaultsByKind:
         is_faulty = any(changed for _, changed in self._engine_layers.values())
-        return {"fault": ["an engine"] if is_faulty else [], **super()._list_faults()}
+        return {"engine fault": ["all nodes"] if is_faulty else [], **super()._list_faults()}
 
     def _list_engines(self) -> list[SimulatedEngine]:
         self.start()

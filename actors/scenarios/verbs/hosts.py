@@ -96,8 +96,7 @@ class HostVerbs(LinkVerbs, MemberVerbs, EngineVerbs):
 
     def _list_faults(self) -> FaultsByKind:
         broken = {f"{part} fault": nodes for part, nodes in self._list_broken_parts().items()}
-        others = {kind: nodes for kind, nodes in super()._list_faults().items() if nodes}
-        return others | broken
+        return {**super()._list_faults(), **broken}
 
     def _break_on_hosts(self, nodes: list[str], part: str, fault: str, for_: str | float | None) -> Fault:
         broken = [self._host_of(node) for node in nodes]

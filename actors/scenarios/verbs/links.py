@@ -77,7 +77,7 @@ class LinkVerbs(Stage):
         return self._cut(pairs, "isolate", nodes, for_)
 
     def _select_connected(self, target: Links) -> list[str]:
-        """Select nodes. Random words skip those whose links are cut."""
+        """Select nodes. Random words skip the nodes whose links are cut."""
         return self.nodes_of(target, chain(*list_affected(self._cut_by)))
 
     def partition(self, groups: str | list[list[str]], *, for_: str | float | None = None) -> Fault:
