@@ -1,13 +1,10 @@
-"""etcd for comparison: three processes on loopback with default settings, and a gRPC client in another process.
+"""etcd for comparison: three processes on loopback with default settings.
 
-This needs Debian's etcd-server, and grpcio for the client. The two protobuf messages of a Put are encoded below,
-because etcd's own Python client is not maintained. `python -m benchmarks._etcd ADDRESS` is the client, which reads
-commands from standard input.
+This needs Debian's etcd-server, and grpcio for the clients in _clients.py.
 """
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import importlib.util
 import json
@@ -15,7 +12,6 @@ import os
 import shutil
 import socket
 import subprocess
-import sys
 import time
 import urllib.request
 from pathlib import Path
@@ -24,21 +20,19 @@ from typing import Any, Self
 
 from . import talk
 
-PAYLOAD = b"p" * 100
 MEMBERS = ("a", "b", "c")
 PORTS = iter(range(28_000 + os.getpid() * 20 % 4_000, 32_768))
 """Processes that run at the same time start at different ones."""
 
 
 class Etcd:
-    """The three processes and the client's, as a context manager; `is_there` is False when something is missing."""
+    """The three processes, as a context manager; `is_there` is False when something is missing."""
 
     def __init__(self) -> None:
         self.is_there = self._is_installed()
         self._processes: dict[str, subprocess.Popen[Any]] = {}
         self._ports: dict[str, int] = {}
         self._peers: dict[str, int] = {}
-        self._client: subprocess.Popen[str] | None = None
         self._place: TemporaryDirectory[str] | None = None
 
     @staticmethod
@@ -60,14 +54,10 @@ class Etcd:
         self._peers = dict(zip(MEMBERS, ports[1::2], strict=True))
         for name in MEMBERS:
             self._start(name)
-        leader = self._ports[self._leader()]
-        command = [sys.executable, "-m", "benchmarks._etcd", f"127.0.0.1:{leader}"]
-        pipe = subprocess.PIPE
-        self._client = subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, cwd=Path(__file__).parent.parent)
         return self
 
     def __exit__(self, *_: object) -> None:
-        for process in [*self._processes.values(), *filter(None, [self._client])]:
+        for process in self._processes.values():
             process.kill()
             process.wait()
         if self._place is not None:
@@ -119,15 +109,14 @@ class Etcd:
             time.sleep(0.05)
         raise RuntimeError("etcd does not return within 30 s")
 
-    def load(self, outstanding: int, for_s: float, warm_up_s: float) -> list[int]:
-        """Sorted latencies in nanoseconds of the puts that were answered within for_s after the warm-up."""
-        client = self._client
-        assert client is not None and client.stdin is not None and client.stdout is not None
-        order = {"outstanding": outstanding, "for_s": for_s, "warm_up_s": warm_up_s}
-        client.stdin.write(json.dumps(order) + "\n")
-        client.stdin.flush()
-        took: list[int] = json.loads(client.stdout.readline())
-        return took
+    def describe_access(self) -> tuple[str, ...]:
+        """Return what a client needs to connect: the address of the leader."""
+        return (f"127.0.0.1:{self._ports[self._leader()]}",)
+
+    def list_pids(self) -> list[int]:
+        """List the IDs of the processes, the leader's first."""
+        leader = self._leader()
+        return [self._processes[name].pid for name in sorted(MEMBERS, key=lambda name: name != leader)]
 
 
 def _free_ports(count: int) -> list[int]:
@@ -145,38 +134,3 @@ def _ask(port: int, method: str, message: dict[str, str]) -> Any:
     url, body = f"http://127.0.0.1:{port}/v3/{method}", json.dumps(message).encode()
     with urllib.request.urlopen(urllib.request.Request(url, body, method="POST"), timeout=1) as answer:
         return json.load(answer)
-
-
-def _field(number: int, data: bytes) -> bytes:
-    """A protobuf field of bytes that is shorter than 128."""
-    return bytes([number << 3 | 2, len(data)]) + data
-
-
-async def _load(address: str, order: dict[str, float]) -> list[int]:
-    import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]  # only in the client's process
-
-    from_ns = time.monotonic_ns() + round(order["warm_up_s"] * 1e9)
-    until_ns = from_ns + round(order["for_s"] * 1e9)
-    took_ns: list[int] = []
-    async with grpc.aio.insecure_channel(address) as channel:
-        # PutRequest{1: key, 2: value}; the PutResponse is left as bytes.
-        put = channel.unary_unary("/etcdserverpb.KV/Put")
-
-        async def client(number: int) -> None:
-            request = _field(1, b"key-%d" % number) + _field(2, PAYLOAD)
-            while (sent_ns := time.monotonic_ns()) < until_ns:
-                await put(request)
-                if from_ns <= (now_ns := time.monotonic_ns()) < until_ns:
-                    took_ns.append(now_ns - sent_ns)
-
-        await asyncio.gather(*(client(number) for number in range(int(order["outstanding"]))))
-    return sorted(took_ns)
-
-
-def _serve(address: str) -> None:
-    for line in sys.stdin:
-        print(json.dumps(asyncio.run(_load(address, json.loads(line)))), flush=True)
-
-
-if __name__ == "__main__":
-    _serve(sys.argv[1])

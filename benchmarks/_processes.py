@@ -1,7 +1,7 @@
 """Our own members as three processes on loopback, like those of etcd.
 
 `python -m benchmarks._processes ME MEMBERS SECRET DATA` is one of them, which reads orders from standard input. The
-load comes from an actor in the leader's process.
+load comes from an actor in the leader's process, or from _clients.py.
 """
 
 from __future__ import annotations
@@ -18,6 +18,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Self
 
+from msgspec import msgpack
+
 from raftyard.actors import Live, Replicated
 from raftyard.actors.member.state_machine import packed
 from raftyard.actors.messages import node_actor
@@ -28,6 +30,7 @@ from ._members import PAYLOAD
 from .live import Client, Load
 
 PATIENCE_S = 60.0
+COMMAND = ("key", PAYLOAD)
 CLIENTS, PAUSE_S = 20, 0.01
 """In each process, and their pause after each answer, when they look for elections under load."""
 
@@ -120,38 +123,51 @@ class Processes:
             done = list(pool.map(lambda me: self.ask(me, verb="work", for_s=for_s), self.running))
         return sum(one["answered"] for one in done) / for_s, sum(one["elected"] for one in done)
 
+    def describe_access(self) -> tuple[str, ...]:
+        """Return what a client needs to connect: the address of the leader, and the secret."""
+        return self.leader(), self._secret
+
+    def list_pids(self) -> list[int]:
+        """List the IDs of the processes, the leader's first."""
+        leader = self.leader()
+        return [self.running[me].pid for me in sorted(self.running, key=lambda me: me != leader)]
+
     def cpu_s(self) -> float:
         """The CPU seconds so far of all that run, all their threads."""
         return sum(cpu_s_of(process.pid) for process in self.running.values())
 
 
 class PackedClient(Client):
-    """Commands for a Replicated are plain values, packed: 98 bytes and their length."""
+    """Commands for a Replicated are plain values, packed."""
 
-    payload = packed(PAYLOAD[2:], "command")
+    payload = packed(COMMAND, "command")
 
 
-class Counter:
-    """The smallest machine there is: it counts its commands."""
+class Values:
+    """A state machine that stores a value for each key, as etcd does."""
 
-    count = 0
+    def __init__(self) -> None:
+        self._values: dict[str, bytes] = {}
+        self._revision = 0
 
     def apply(self, command: Any) -> int:
-        """The number of commands so far."""
-        self.count += 1
-        return self.count
+        """Store a value, and return the number of commands so far."""
+        key, value = command
+        self._values[key] = value
+        self._revision += 1
+        return self._revision
 
-    def read(self, query: Any) -> int:
-        """The same."""
-        return self.count
+    def read(self, key: Any) -> bytes | None:
+        """Return the value of a key."""
+        return self._values.get(key)
 
     def snapshot(self) -> bytes:
-        """The count as text."""
-        return str(self.count).encode()
+        """Encode the whole state."""
+        return msgpack.encode((self._values, self._revision))
 
     def restore(self, data: bytes) -> None:
         """Take a snapshot over."""
-        self.count = int(data)
+        self._values, self._revision = msgpack.decode(data)
 
 
 class Orders:
@@ -177,7 +193,7 @@ class Orders:
 
     def commit(self) -> int:
         """Returns once a command has been applied."""
-        count: int = self._group.call(PAYLOAD, PATIENCE_S)
+        count: int = self._group.call(COMMAND, PATIENCE_S)
         return count
 
     def work(self, for_s: float) -> dict[str, int]:
@@ -190,7 +206,7 @@ class Orders:
         async def client() -> None:
             nonlocal answered
             while time.monotonic() < until:
-                await self._group.call_async(PAYLOAD, PATIENCE_S)
+                await self._group.call_async(COMMAND, PATIENCE_S)
                 answered += 1
                 await asyncio.sleep(PAUSE_S)
 
@@ -211,7 +227,7 @@ def _serve(me: str, members: str, secret: str, data: str) -> None:
     peers = [member for member in members.split(",") if member != me]
     with (
         Live() as system,
-        Replicated(system, "bench", Counter, data=data, me=me, peers=peers, secret=secret) as group,
+        Replicated(system, "bench", Values, data=data, me=me, peers=peers, secret=secret) as group,
     ):
         orders = Orders(system, group, me)
         for line in sys.stdin:

@@ -1,20 +1,23 @@
-"""Measures how many commands three members commit if each syncs before it acknowledges, and the latency of one.
+"""Measures durable commits and linearizable reads of three members, beside etcd.
 
-The same as `live`, with SQLite files in the working directory. All members, including those of etcd and PySyncObj,
-use the same disk. Ours are three members in one process, and in three processes with encrypted loopback connections,
-with the client in the leader's process. etcd runs as three processes with a gRPC client in a fourth, as usual.
-PySyncObj never syncs its journal, so only its speed is comparable, not its durability.
+Each member syncs before it acknowledges, and all use the same disk, in the working directory. In `clients`, both
+systems run as three processes on loopback, and get the same load from Python clients in further processes. `inside` is
+the same as `live` with SQLite files: the client is an actor in the leader's process, which etcd has no counterpart for.
+PySyncObj has, but it never syncs its journal, so only its speed is comparable, not its durability.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
+from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from raftyard.actors import Live, Statistics
 
-from . import Options, number, sample, talk
+from . import Options, UsageError, number, sample, talk
+from ._clients import MAX_PROCESSES, ClientLoad, Clients
 from ._etcd import Etcd
 from ._members import start_members
 from ._processes import Processes
@@ -22,10 +25,66 @@ from ._pysyncobj import Peers
 from .live import WARM_UP_S, Client, Figures, Load, figures
 
 OUTSTANDING = (1, 100, 256, 1000)
+CLIENT_LOADS = {
+    "commits_256_tasks": ClientLoad(is_read=False, tasks=256),
+    "commits_8_processes": ClientLoad(is_read=False, processes=MAX_PROCESSES),
+    "commits_1_task": ClientLoad(is_read=False, tasks=1),
+    "reads_256_tasks": ClientLoad(is_read=True, tasks=256),
+    "reads_8_processes": ClientLoad(is_read=True, processes=MAX_PROCESSES),
+    "reads_1_task": ClientLoad(is_read=True, tasks=1),
+}
+
+Samples = defaultdict[str, defaultdict[str, list[Figures]]]
+"""The figures of each run, by load and system."""
 
 
-def one_run(outstanding: int, for_s: float) -> Figures:
-    """Fresh members on fresh files, one load."""
+def run(options: Options) -> dict[str, Any]:
+    """`--runs 5 --seconds 2`: ours and the peers' runs, in turn. `--only clients` or `--only inside` runs one part."""
+    runs, for_s = number(options, "runs", 5), float(number(options, "seconds", 2))
+    parts = {"clients": measure_clients, "inside": measure_inside}
+    only = options.get("only")
+    if only is not None and only not in parts:
+        raise UsageError(f"--only {only}: expected clients or inside")
+    chosen = {name: measure for name, measure in parts.items() if only in (None, name)}
+    return {"runs": runs} | {name: _summarize(measure(runs, for_s)) for name, measure in chosen.items()}
+
+
+def measure_clients(runs: int, for_s: float) -> Samples:
+    """Put each load on our members and then on etcd's. `ratio` compares these two runs."""
+    samples: Samples = defaultdict(lambda: defaultdict(list))
+    with ExitStack() as running:
+        systems: dict[str, Processes | Etcd] = {"raftyard": Processes(), "etcd": Etcd()}
+        systems = {name: running.enter_context(system) for name, system in systems.items() if system.is_there}
+        clients = {name: running.enter_context(Clients(name, *systems[name].describe_access())) for name in systems}
+        for turn in range(runs):
+            for name, load in CLIENT_LOADS.items():
+                taken = samples[name]
+                for system, members in systems.items():
+                    taken[system].append(clients[system].measure_load(load, for_s, members.list_pids()))
+                if len(systems) == 2:
+                    taken["ratio"].append({"per_s": taken["raftyard"][-1]["per_s"] / taken["etcd"][-1]["per_s"]})
+            talk(f"durable, clients: run {turn + 1} of {runs}")
+    return samples
+
+
+def measure_inside(runs: int, for_s: float) -> Samples:
+    """Let a client in the leader's process keep each number of commands in flight."""
+    samples: Samples = defaultdict(lambda: defaultdict(list))
+    with Peers(durable=True) as peers, Processes() as processes:
+        for turn in range(runs):
+            for outstanding in OUTSTANDING:
+                taken = samples[str(outstanding)]
+                taken["one_process"].append(measure_one_process(outstanding, for_s))
+                if processes.is_there:
+                    taken["three_processes"].append(figures(processes.load(outstanding, for_s), for_s))
+                if peers.is_there:
+                    taken["pysyncobj"].append(figures(peers.load(outstanding, for_s, WARM_UP_S), for_s))
+            talk(f"durable, inside: run {turn + 1} of {runs}")
+    return samples
+
+
+def measure_one_process(outstanding: int, for_s: float) -> Figures:
+    """Put one load on fresh members with fresh files, all in this process."""
     with TemporaryDirectory(dir=".") as place, Live() as system:
         leader = start_members(system, data=Path(place))
         system.spawn(Client, "client")
@@ -36,29 +95,9 @@ def one_run(outstanding: int, for_s: float) -> Figures:
     return figures(took, for_s) | {"syncs_per_commit": syncs}
 
 
-def run(options: Options) -> dict[str, Any]:
-    """`--runs 5 --seconds 2`: ours and the peers' runs, in turn, on the same disk."""
-    runs, for_s = number(options, "runs", 5), float(number(options, "seconds", 2))
-    kinds = ("one_process", "three_processes", "etcd", "pysyncobj")
-    taken: dict[str, dict[int, list[Figures]]] = {kind: {size: [] for size in OUTSTANDING} for kind in kinds}
-    with Peers(durable=True) as peers, Etcd() as etcd, Processes() as processes:
-        for turn in range(runs):
-            for outstanding in OUTSTANDING:
-                taken["one_process"][outstanding].append(one_run(outstanding, for_s))
-                if processes.is_there:
-                    taken["three_processes"][outstanding].append(figures(processes.load(outstanding, for_s), for_s))
-                for kind, peer in (("etcd", etcd), ("pysyncobj", peers)):
-                    if peer.is_there:
-                        took = peer.load(outstanding, for_s, WARM_UP_S)
-                        taken[kind][outstanding].append(figures(took, for_s))
-            talk(f"durable: run {turn + 1} of {runs}")
-    return {"runs": runs} | {kind: _told(taken[kind]) for kind in kinds}
+def _summarize(samples: Samples) -> dict[str, Any]:
+    return {load: {system: _summarize_runs(runs) for system, runs in taken.items()} for load, taken in samples.items()}
 
 
-def _told(taken: dict[int, list[Figures]]) -> dict[str, Any] | None:
-    if not all(taken.values()):
-        return None
-    return {
-        str(outstanding): {key: sample(one[key] for one in samples) for key in samples[0]}
-        for outstanding, samples in taken.items()
-    }
+def _summarize_runs(runs: list[Figures]) -> dict[str, Any]:
+    return {key: sample(one_run[key] for one_run in runs) for key in runs[0]}

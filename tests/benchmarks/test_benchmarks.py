@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import _engines, _pysyncobj, failover, growth, live, page, rest, virtual
+from benchmarks import _engines, _pysyncobj, durable, failover, growth, live, page, rest, virtual
 from benchmarks._members import FRONT, WhoLeads, start_members
 from benchmarks._processes import Processes
 from raftyard.actors import Virtual
@@ -150,3 +150,12 @@ def test_metrics_are_measured_once_all_replicas_run() -> None:
     report = metrics.run({"runs": "1", "services": "3"})
     assert report["bytes"] > 1_000
     assert report["scrape_cpu_ms"]["max"] > 0
+
+
+def test_each_load_of_the_clients_has_figures_for_every_process() -> None:
+    report = durable.run({"runs": "1", "seconds": "1", "only": "clients"})
+    assert tuple(report["clients"]) == tuple(durable.CLIENT_LOADS)
+    for systems in report["clients"].values():
+        assert ("ratio" in systems) == ("etcd" in systems)
+        for name in ("per_s", "client_cpu_us", "leader_cpu_us", "follower_cpu_us"):
+            assert systems["raftyard"][name]["min"] > 0
