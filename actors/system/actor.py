@@ -41,6 +41,9 @@ class Actor(pykka.Actor):
     """On the live clock, the actor runs before all others that wait for a shared thread. Use this for only a few
     actors."""
 
+    borrows_threads: ClassVar[bool] = False
+    """Whether `System.send_and_run` may run the actor in the sender's thread. Its handlers must never block."""
+
     may_be_abandoned: ClassVar[bool] = False
     """Whether a live system that is closing waits only briefly for this actor's running handler, because the handler
     depends on a program that may never answer. Requires `dedicated_thread`."""

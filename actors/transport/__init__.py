@@ -10,6 +10,7 @@
 # connecting.py        Creates the transport of a replicated state machine
 # zeromq.py            Messages between processes through ZeroMQ: each process listens on one port, and connects to
 #                      each of the others
+# shared_socket.py     ZeroMQ sockets on which any thread sends, while one thread waits for messages
 # codec.py             Which messages can be sent to another process, and how they are encoded: `CLASS NUL to NUL
 #                      msgpack`
 # hello.py             What processes say about themselves when they connect, so that different versions of Raftyard

@@ -26,6 +26,9 @@ class Transport(Protocol):
         """Send a message to an actor in another process. Never blocks and never raises: messages that cannot be sent
         immediately are dropped and counted. Returns False if no other process has an actor with this name."""
 
+    def send_batches(self) -> None:
+        """Send what `send` has collected: the messages between a client and a member wait for this call."""
+
     def problems(self) -> dict[str, str]:
         """Say why each unconnected peer is not connected."""
 

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 import pytest
-from simulated_hosts import GroupHosts, Text
+from simulated_hosts import GroupHosts, Text, peeked
 
 from raftyard.actors import (
     ApplyCommand,
@@ -20,8 +20,10 @@ from raftyard.actors import (
     Unavailable,
     Virtual,
 )
+from raftyard.actors.messages import node_actor
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.replicated.group_members import ReplaceMember
+from raftyard.actors.replicated.machine_member import MAX_HOLD_S
 
 
 @pytest.fixture
@@ -287,3 +289,38 @@ def test_a_founder_that_loses_its_data_at_once_founds_no_second_group(hosts: Gro
     assert hosts.call("c:1", "one") == 1
     hosts.run_until(hosts.is_whole)
     assert len({hosts.founders(name) for name in hosts.names}) == 1
+
+
+def start_and_find_leader(hosts: GroupHosts) -> str:
+    hosts.start()
+    hosts.call("a:1", "first")
+    hosts.run(0.1)
+    return str(hosts.groups["a:1"].leader())
+
+
+def count_proposed(hosts: GroupHosts, leader: str, *words: str) -> int:
+    """Send commands one after the other, and return how many the leader has added to its log in the same instant."""
+    group = hosts.groups[leader]
+    raft = peeked(group, node_actor("jobs", leader)).raft
+    before = raft.last_index
+    for word in words:
+        group.system.ask_later(group.actor, ApplyCommand.of(word))
+        group.system.run(0.0)
+    return int(raft.last_index - before)
+
+
+def test_a_lone_command_is_proposed_at_once_and_later_ones_wait_for_its_commit(hosts: GroupHosts) -> None:
+    leader = start_and_find_leader(hosts)
+    assert count_proposed(hosts, leader, "lone") == 1
+    assert count_proposed(hosts, leader, "second", "third") == 0
+    hosts.run(0.02)
+    assert hosts.read(leader) == ["first", "lone", "second", "third"]
+
+
+def test_commands_wait_only_briefly_for_a_slow_commit(hosts: GroupHosts) -> None:
+    leader = start_and_find_leader(hosts)
+    count_proposed(hosts, leader, "lone", "second", "third")
+    group = hosts.groups[leader]
+    group.system.run(MAX_HOLD_S)  # The others receive nothing meanwhile.
+    raft = peeked(group, node_actor("jobs", leader)).raft
+    assert raft.last_index - raft.commit_index == 3

@@ -80,7 +80,7 @@ def test_a_wrong_token_a_refusal_and_an_incompatible_version_are_told_apart(
     for wrong in (host.token._replace(secret="f" * 32), host.token._replace(key=NEWCOMER.key.encode())):
         with pytest.raises(CannotJoin, match="wrong token"):
             join(host, token=wrong)
-    monkeypatch.setattr(Hello, "__str__", lambda hello: f"2-2 {hello.version}")
+    monkeypatch.setattr(Hello, "__str__", lambda hello: f"9-9 {hello.version}")
     with pytest.raises(CannotJoin, match=r"incompatible version: it runs Raftyard 1\.0, and this host 2\.0"):
         join(host, host=replace(NEWCOMER, version="2.0"))
     monkeypatch.undo()
