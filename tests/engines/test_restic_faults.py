@@ -13,6 +13,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 from restic_case import RESTIC, repository_in, restic, task
 from restic_volume import ACL, Volume, describe_tree
 from waiting import until
@@ -142,8 +143,8 @@ def test_unfinished_snapshots_of_version_0_8_do_not_count_and_are_deleted(volume
 
 def test_a_cancelled_restic_leaves_no_lock(volume: Volume) -> None:
     """It does not remove one that it has only just taken. A killed one shows that reliably."""
-    lock = 'until [ -n "$(ls "$HERE/backups/locks" | grep -v tmp)" ]; do :; done; kill -STOP $$; touch "$HERE/hangs"'
-    volume.instead("prune*", f"({lock}) &")
+    lock = 'until [ -n "$(ls "$HERE/backups/locks" | grep -v tmp)" ]; do :; done; kill -STOP $$; : >"$HERE/hangs"'
+    volume.instead("prune*", f'({lock}) & mkfifo "$HERE/never"; exec $real backup --stdin <>"$HERE/never"')
     control = BackupControl()
     volume.run("backup")
     with ThreadPoolExecutor() as pool:
@@ -165,6 +166,16 @@ def test_the_lock_of_a_machine_with_the_same_name_stays_until_it_is_stale(volume
     assert restic(volume.to, "list", "locks", "--no-lock", "-q").split() == locks
     monkeypatch.setattr(repository, "STALE_MS", 0)
     assert len(volume.run("backup", keep=Keep(last=1))) == 2
+
+
+@pytest.mark.release("long-engine-tests")
+def test_two_first_backups_create_their_repository_once(volume: Volume) -> None:
+    """The cluster's backup does not wait for its turn."""
+    to, backups = volume.folder / "new", VolumeBackups(volume.folder / "paused")
+    tasks = task("backup", to), replace(task("store", to), name="raftyard:cluster", text="{}")
+    with ThreadPoolExecutor() as pool:
+        assert all(pool.map(lambda one: backups.run(one, volume.data, list), tasks))
+    assert len([*(to / "keys").iterdir()]) == 1
 
 
 def test_only_a_repository_that_has_answered_has_no_backups(volume: Volume, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -37,13 +37,15 @@ class VolumeBackups:
     def __init__(self, paused: Path) -> None:
         self._paused = paused
         self._one_pause = Lock()
+        self._creating = Lock()
         self._continue()
         for leftover in paused.parent.glob(f"{_PRIVATE}*"):
             shutil.rmtree(leftover, ignore_errors=True)
 
     def run(self, task: BackupTask, data: Path, groups: Callable[[], Sequence[int]]) -> tuple[Snapshot, ...] | None:
         """See `RuntimeVolumes.back_up`. `groups` returns the process groups that use the directory `data`."""
-        return jobs.carry_out(task, partial(self._open_place, task, data, groups), self._paused.parent)
+        open_place = partial(self._open_place, task, data, groups)
+        return jobs.carry_out(task, open_place, self._paused.parent, self._creating)
 
     @contextmanager
     def _open_place(

@@ -30,7 +30,6 @@ _MEASURE = read_script(__file__, "measure.sh")
 def back_up(repository: Repository) -> tuple[Snapshot, ...]:
     """Back up the volume, and return all of its backups. Raises NoLocalCopy if it has to be done without a copy."""
     task = repository.task
-    repository.open(may_create=True)
     upload = partial(add_snapshot, repository, pauses=task.settings.pause)
     if task.follows_restore:  # The user may still want any of the other backups.
         upload()
@@ -70,7 +69,7 @@ def _describe_task(task: BackupTask) -> list[str]:
         tags.append(output.AFTER_RESTORE)
     if task.control.is_unsaved:
         tags.append(output.UNSAVED)
-    if task.control.has_repaired:
+    if task.control.has_lost_data:
         tags.append(output.REPAIRED)
     if task.control.no_copy_reason:
         tags.append(f"{output.NO_COPY}={quote(task.control.no_copy_reason)}")

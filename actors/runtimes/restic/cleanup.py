@@ -46,7 +46,7 @@ def _explain_failure(repository: Repository, reason: str) -> str:
     if not output.names_missing_data(reason):
         return f"{reason.rstrip('.')}. If the repository is append-only, remove `keep`"
     # A known loss is reported once, for the whole repository.
-    return "" if repository.task.control.has_repaired else _DAMAGED_BACKUP
+    return "" if repository.task.control.has_lost_data else _DAMAGED_BACKUP
 
 
 def with_room(repository: Repository, upload: Callable[[], T]) -> T:

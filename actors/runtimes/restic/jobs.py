@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
+from threading import Lock
 
 from ...state.values.volume_backups import Snapshot
 from ..interface import BackupTask, EngineRefused
@@ -56,23 +57,27 @@ def open_repository(task: BackupTask, place: Place, folder: Path) -> Iterator[Re
 
 
 def carry_out(
-    task: BackupTask, open_place: Callable[[bool], AbstractContextManager[Place]], folder: Path
+    task: BackupTask, open_place: Callable[[bool], AbstractContextManager[Place]], folder: Path, creating: Lock
 ) -> tuple[Snapshot, ...] | None:
     """See `RuntimeVolumes.back_up`. `open_place` is told whether the place is for a local copy, and may then raise
-    NoLocalCopy. `folder` is where the runtime stores its own files."""
+    NoLocalCopy. `folder` is where the runtime stores its own files. All of its jobs share the lock `creating`, because
+    creating a repository twice at once destroys it, and the cluster's backup does not take turns with the others."""
     if task.kind == "backup" and task.settings.pause:
         try:
             with open_place(True) as place:
                 install_program(Repository(place, task))
-                return _carry_out_in(task, place, folder)
+                return _carry_out_in(task, place, folder, creating)
         except NoLocalCopy as reason:
             task.control.no_copy_reason = str(reason)[:MAX_REASON]
     with open_place(False) as place:
-        return _carry_out_in(task, place, folder)
+        return _carry_out_in(task, place, folder, creating)
 
 
-def _carry_out_in(task: BackupTask, place: Place, folder: Path) -> tuple[Snapshot, ...] | None:
+def _carry_out_in(task: BackupTask, place: Place, folder: Path, creating: Lock) -> tuple[Snapshot, ...] | None:
     with open_repository(task, place, folder) as repository:
+        if task.kind in ("backup", "store") and not repository.open():
+            with creating:
+                repository.create()
         if task.kind == "backup":
             return back_up(repository)
         if task.kind == "store":

@@ -121,7 +121,7 @@ class Repository:
     def reason(self, errors: str) -> str:
         return output.reason_of(errors, self.task.settings)
 
-    def open(self, *, may_create: bool = False) -> bool:
+    def open(self) -> bool:
         """Open the repository, and return whether it exists. Raises an error if it does not answer, or if it is missing
         although it is known to have existed."""
         result = self.restic("opening the repository", "cat", "config", "--no-lock", limit=OPENING)
@@ -130,9 +130,12 @@ class Repository:
             return True
         if not self.task.is_first:
             raise EngineRefused("the repository has disappeared; mount it again, or create it with `restic init`")
-        if may_create:
+        return False
+
+    def create(self) -> None:
+        """Create the repository, unless another job has just done so."""
+        if not self.open():
             self.checked(self.restic("creating the repository", "init", limit=FINISHING))
-        return may_create
 
     def snapshots(self) -> output.Listing:
         name, project_name = self.task.name, self.task.project_name

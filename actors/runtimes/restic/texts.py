@@ -19,7 +19,6 @@ _APPEND = 'umask 077; printf %s "$SECRET" >>"$PRIVATE/cluster.json" && printf %s
 def store_text(repository: Repository) -> tuple[Snapshot, ...]:
     """Add the ASCII text of the task as a backup, and return that backup."""
     task = repository.task
-    repository.open(may_create=True)
     for start in range(0, len(task.text), MAX_PART):
         part = task.text[start : start + MAX_PART]
         file = repository.checked(repository.script(_APPEND, "preparing the copy", secret=part))
@@ -31,7 +30,7 @@ def _upload_file(repository: Repository, file: str) -> str:
     task = repository.task
     indexes = verify_index(repository)
     tags = f"raftyard,node={task.node},history={task.history}"
-    if task.control.has_repaired:
+    if task.control.has_lost_data:
         tags += f",{REPAIRED}"
     result = repository.restic("the upload", "backup", "--force", "--host", task.name, "--tag", tags, file)
     return confirm_snapshot(repository, result, indexes)
