@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -49,6 +50,15 @@ def isolate_leader(page: Any) -> tuple[str, str]:
         else:
             return old, leader(page)
     raise AssertionError("two nodes never claimed to lead at the same time")
+
+
+def save_session(page: Any, folder: Path) -> Path:
+    """Press "Save steps as scenario", and return the file."""
+    with page.expect_download() as download:
+        page.get_by_role("button", name=re.compile("Save .* as scenario")).click()
+    file = folder / download.value.suggested_filename
+    download.value.save_as(file)
+    return file
 
 
 def serious(page: Any) -> list[str]:

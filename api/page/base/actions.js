@@ -3,7 +3,7 @@
 import { link } from './model.js';
 import { ask, server, token } from './rest.js';
 
-/** `says` is shown when it is done; `step` does the same in a scenario. */
+/** `says` is shown when it is done; `step` has the verb that does the same in a scenario (`session/`). */
 const json = (method, path, body, says, step) => ({ method, path, body, says, step });
 
 /** An action for which the right to deploy a stack is enough: `owner` names it, or one of its services. */
@@ -25,16 +25,16 @@ export const actionsOn = (cluster) => {
   return {
     deploy(name, image, replicas) {
       const spec = image ? { image, replicas } : { replicas };
-      return json('PUT', `${service(name)}?version=0`, spec, `${name} deployed`, { update: { [name]: spec } });
+      return json('PUT', `${service(name)}?version=0`, spec, `${name} deployed`, { update: name });
     },
     scale: (name, replicas) =>
-      json('PATCH', service(name), { replicas }, `${name} scaled to ${replicas}`, { scale: { [name]: replicas } }),
+      json('PATCH', service(name), { replicas }, `${name} scaled to ${replicas}`, { scale: name }),
     remove: (name) =>
       own({ service: name }, json('DELETE', service(name), undefined, `${name} removed`, { delete: name })),
     change: (name, patch) =>
       followed(
         `${name} was updated`,
-        json('PATCH', service(name), patch, `${name} is being updated`, { update: { [name]: patch } }),
+        json('PATCH', service(name), patch, `${name} is being updated`, { update: name }),
       ),
     pull: (name) =>
       followed(
@@ -52,18 +52,32 @@ export const actionsOn = (cluster) => {
     restart: (name) =>
       followed(
         `${name} was restarted`,
-        own({ service: name }, json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`)),
+        own(
+          { service: name },
+          json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`, { restart_service: name }),
+        ),
       ),
     stop: (name) =>
-      own({ service: name }, json('POST', `${service(name)}/stop`, undefined, `${name} is being stopped`)),
+      own(
+        { service: name },
+        json('POST', `${service(name)}/stop`, undefined, `${name} is being stopped`, { stop_service: name }),
+      ),
     start: (name) =>
-      own({ service: name }, json('POST', `${service(name)}/start`, undefined, `${name} is being started`)),
+      own(
+        { service: name },
+        json('POST', `${service(name)}/start`, undefined, `${name} is being started`, { start_service: name }),
+      ),
     runNow: (name) =>
-      own({ service: name }, json('POST', `${service(name)}/run`, undefined, `A run of ${name} has started`)),
+      own(
+        { service: name },
+        json('POST', `${service(name)}/run`, undefined, `A run of ${name} has started`, { run_now: name }),
+      ),
     rollBack: (name, version, body) =>
       followed(
         `${name} was rolled back`,
-        json('POST', `${service(name)}/rollback?version=${version}`, body, `${name} is being rolled back`),
+        json('POST', `${service(name)}/rollback?version=${version}`, body, `${name} is being rolled back`, {
+          rollback: name,
+        }),
       ),
     upgradeDatabase: (name, image) =>
       json('POST', `${service(name)}/upgrade`, { image }, `${name} is being upgraded to ${image}`),
@@ -72,9 +86,15 @@ export const actionsOn = (cluster) => {
     rebuildStandby: (name, node, host) =>
       json('POST', `${service(name)}/rebuild`, { node }, `The standby of ${name} on ${host} is being rebuilt`),
     pause: (name) =>
-      own({ service: name }, json('POST', `${service(name)}/pause`, undefined, `The update of ${name} is paused`)),
+      own(
+        { service: name },
+        json('POST', `${service(name)}/pause`, undefined, `The update of ${name} is paused`, { pause_update: name }),
+      ),
     resume: (name) =>
-      own({ service: name }, json('POST', `${service(name)}/resume`, undefined, `The update of ${name} continues`)),
+      own(
+        { service: name },
+        json('POST', `${service(name)}/resume`, undefined, `The update of ${name} continues`, { resume_update: name }),
+      ),
     deployStack: (name, sent, version) =>
       own(
         { stack: name },
@@ -83,6 +103,7 @@ export const actionsOn = (cluster) => {
           at(`/stacks/${encodeURIComponent(name)}?version=${version}&keep_stopped=true`),
           sent,
           `Stack ${name} deployed`,
+          { deploy: name },
         ),
       ),
     rollBackStack: (name, version, body) =>
@@ -95,13 +116,16 @@ export const actionsOn = (cluster) => {
             at(`/stacks/${encodeURIComponent(name)}/rollback?version=${version}`),
             body,
             `Stack ${name} is being rolled back`,
+            { rollback_stack: name },
           ),
         ),
       ),
     removeStack: (name) =>
       own(
         { stack: name },
-        json('DELETE', at(`/stacks/${encodeURIComponent(name)}`), undefined, `Stack ${name} removed`),
+        json('DELETE', at(`/stacks/${encodeURIComponent(name)}`), undefined, `Stack ${name} removed`, {
+          undeploy: name,
+        }),
       ),
     labels: (node, host, labels, label) =>
       json('PATCH', at(`/nodes/${node}`), { labels }, `${host} has the label ${label}`, { label: { [node]: labels } }),
@@ -111,14 +135,17 @@ export const actionsOn = (cluster) => {
         volume(name),
         { node, ...(acceptsLoss && { accept_loss: true }) },
         `${name} continues with the data on ${host}`,
+        { use_volume: { volume: name, node } },
       ),
-    backUp: (name) => json('POST', `${volume(name)}/backups`, undefined, `${name} is being backed up`),
+    backUp: (name) =>
+      json('POST', `${volume(name)}/backups`, undefined, `${name} is being backed up`, { backup: name }),
     restoreVolume: (name, snapshot, node, acceptsLoss) =>
       json(
         'POST',
         `${volume(name)}/restore`,
         { snapshot, node, ...(acceptsLoss && { accept_loss: true }) },
         `${name} is being restored`,
+        { restore_volume: { volume: name, on: node, accept_loss: Boolean(acceptsLoss) } },
       ),
     cancelJob: (name, job) =>
       json('DELETE', `${volume(name)}/job`, undefined, `The ${job} of ${name} is being cancelled`),
@@ -149,12 +176,12 @@ export const actionsOn = (cluster) => {
     toggle(model, a, b) {
       const isCut = model.cuts.has(link(a, b)) || model.cuts.has(link(b, a));
       return links([[a, b], [b, a]], isCut ? 1 : 0, `${a} ↔ ${b} ${isCut ? 'restored' : 'cut'}`, {
-        [isCut ? 'restore' : 'cut']: `${a}-${b}`,
+        [isCut ? 'restore' : 'cut']: [a, b],
       });
     },
-    isolate: (node) => links([[node, '*'], ['*', node]], 0, `${node} isolated`, { isolate: node }),
-    reconnect: (node) => links([[node, '*'], ['*', node]], 1, `${node} reconnected`, { reconnect: node }),
-    restore: () => links([['*', '*']], 1, 'all links restored', { heal: 'all' }),
+    isolate: (node) => links([[node, '*'], ['*', node]], 0, `${node} isolated`, { isolate: [node] }),
+    reconnect: (node) => links([[node, '*'], ['*', node]], 1, `${node} reconnected`, { restore: [node] }),
+    restore: () => links([['*', '*']], 1, 'all links restored', { heal: [] }),
   };
 };
 

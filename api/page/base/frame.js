@@ -115,7 +115,10 @@ export const helpDialog = ({ recorded, ui }, keys) =>
     ),
   );
 
-/** The last action as a curl command, and what came of it. */
+/** An action is a request, or only a `command` for the user to run. */
+const commandOf = (action) => action.command ?? curl(action);
+
+/** The last action as a command, and what came of it. */
 export function commandLine({ mode, rights, ui, set }) {
   const { action, said, isBad } = ui;
   const hint = rights.isReadOnly
@@ -124,14 +127,14 @@ export function commandLine({ mode, rights, ui, set }) {
   return h(
     'div',
     { key: 'line', class: action || said || mode !== 'full' ? 'line' : 'line idle' },
-    h('code', null, action ? curl(action) : hint),
+    h('code', null, action ? commandOf(action) : hint),
     said && h('output', { class: isBad ? 'bad' : '' }, said),
     action && h('button', { onclick: () => copy({ ui, set }) }, 'Copy', h('kbd', null, 'c')),
   );
 }
 
 export const copy = ({ ui, set }) =>
-  ui.action && navigator.clipboard?.writeText(curl(ui.action)).then(() => set({ said: 'copied', isBad: false }));
+  ui.action && navigator.clipboard?.writeText(commandOf(ui.action)).then(() => set({ said: 'copied', isBad: false }));
 
 /** Asks for the token of the server; `open` tries it. `why` is a sentence if the token is valid, but may not read. */
 export function lock(open, why) {

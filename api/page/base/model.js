@@ -69,7 +69,7 @@ function editService(model, name, change = {}) {
   return Object.assign(own(model, model.services, name, fresh), change);
 }
 
-const LOOKS = 28; // four shapes in seven colours
+const LOOKS = 7; // colours
 
 function unusedLook(services) {
   if (services.size >= LOOKS) return services.size % LOOKS;
@@ -287,6 +287,7 @@ export function apply(model, record) {
 // -- what follows from a model -------------------------------------------------------------------------------
 
 export const hears = (model, from, to) => !model.cuts.has(link(from, to));
+export const areLinked = (model, a, b) => hears(model, a, b) && hears(model, b, a);
 export const nameOf = (model, address) =>
   [...model.nodes.values()].find((node) => node.address === address)?.name ?? address;
 export const votersOf = (model) => model.voters.filter((name) => model.nodes.has(name));
@@ -302,7 +303,7 @@ export const leaderOf = (model) =>
 export function isIsolated(model, name) {
   const others = votersOf(model).filter((other) => other !== name);
   return model.cuts.size > 0 && others.length > 0 &&
-    others.every((other) => !hears(model, other, name) || !hears(model, name, other));
+    others.every((other) => !areLinked(model, name, other));
 }
 
 /** How a voter is doing, in one word. */
@@ -322,8 +323,6 @@ export function largestGroup(model) {
   const voters = votersOf(model);
   return Math.max(
     0,
-    ...voters.map((name) =>
-      voters.filter((other) => other === name || (hears(model, name, other) && hears(model, other, name))).length
-    ),
+    ...voters.map((name) => voters.filter((other) => other === name || areLinked(model, name, other)).length),
   );
 }

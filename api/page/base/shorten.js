@@ -4,6 +4,15 @@
 /** A reason without the number of pending replicas, which is shown beside it. */
 export const withoutPendingCount = (reason) => reason.replace(/: \d+ of \d+ replicas (wait|is waiting)/, '');
 
+/** A problem's sentence without the part after a semicolon, if the headline ends in the same way. */
+export function withoutRepetition(sentence, headline) {
+  const end = sentence.lastIndexOf('; ');
+  return end > 0 && headline.endsWith(sentence.slice(end)) ? `${sentence.slice(0, end)}.` : sentence;
+}
+
+/** The details of a headline without the remark that the bar above it makes. */
+export const withoutSimulated = (details) => details.replace('Replicas are simulated.', '').trim();
+
 /** The part of a problem's sentence that says why, or nothing. */
 export const afterColon = (sentence) => sentence.split(': ')[1];
 

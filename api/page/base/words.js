@@ -1,7 +1,7 @@
 // What the page says of a cluster; sentences.js has the words for events.
 
 import { largestGroup, leaderOf, votersOf } from './model.js';
-import { withoutPendingCount } from './shorten.js';
+import { withoutPendingCount, withoutSimulated } from './shorten.js';
 
 export const number = new Intl.NumberFormat('en').format;
 export const plural = (count, one, many = `${one}s`) => `${number(count)} ${count === 1 ? one : many}`;
@@ -97,7 +97,7 @@ export function verdict(model, health, { silent, shown, t }) {
   return [
     LEVELS[health.level] ?? 'warn',
     health.headline,
-    health.level === 'error' ? health.details : recent || health.details,
+    health.level === 'error' ? health.details : recent || withoutSimulated(health.details),
     moment,
   ];
 }

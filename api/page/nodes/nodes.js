@@ -4,15 +4,16 @@ import { send, setTime } from '../base/actions.js';
 import { nodeDetails, serviceDetails } from './details.js';
 import { h } from '../base/draw.js';
 import { bar, changing, chooser, commandLine, copy, helpDialog, keysButton, MARKS, submitted } from '../base/frame.js';
-import { isIsolated, nameOf, votersOf } from '../base/model.js';
+import { isIsolated, leaderOf, nameOf, votersOf } from '../base/model.js';
 import { events, raftLog, services, SHOWN } from './panels.js';
 import { linksTo, problems, severe } from '../problems/problems.js';
 import { questionView } from '../services/questions.js';
 import { server } from '../base/rest.js';
-import { download } from './session.js';
+import { RUN_COMMAND } from '../session/session.js';
 import { legend, timeline } from './time.js';
+import { Tour } from './tour.js';
 import { account, clock, plural, verdict } from '../base/words.js';
-import { yard } from './yard.js';
+import { nodeMenu, yard } from './yard.js';
 import { scaleOf } from '../services/standbys.js';
 
 const MANY = 50; // nodes
@@ -50,6 +51,7 @@ const nameProblem = (name, { services }) =>
 
 export class NodesView {
   #app;
+  #tour;
   #sizes = {};
   #observer = new ResizeObserver((all) => {
     for (const { target, contentRect } of all) {
@@ -60,6 +62,7 @@ export class NodesView {
 
   constructor(app) {
     this.#app = app;
+    this.#tour = new Tour(app, this.#save);
   }
 
   // -- gestures ----------------------------------------------------------------------------------------------
@@ -78,6 +81,16 @@ export class NodesView {
     name: (node) => node !== this.#app.ui.named && this.#app.set({ named: node }),
     visit: (at) => this.#app.set({ at: Math.max(this.#app.history.records[0]?.t_ns ?? 0, at) }),
     zoom: (factor) => this.#app.set({ zoom: Math.max(1, Math.min(1024, this.#app.ui.zoom * factor)) }),
+  };
+
+  #save = () => {
+    const { now, session, set } = this.#app, leftOut = session.save(now);
+    const omission = leftOut ? ` without ${plural(leftOut, 'action')}, which the file names` : '';
+    set({
+      action: { command: RUN_COMMAND },
+      said: `Saved${omission}. Run this in its folder; in a clone, raftyard is in .venv/bin.`,
+      isBad: false,
+    });
   };
 
   /** Replays the past line by line: what took 20 ms can be watched. */
@@ -172,28 +185,27 @@ export class NodesView {
     const { run, set, ui } = this.#app, hint = () => ui.action !== action && set({ action, said: '' });
     return h(
       'button',
-      changing(this.#app, { key: text, onclick: () => run(action), onmouseenter: hint, onfocus: hint }),
+      changing(this.#app, { key, onclick: () => run(action), onmouseenter: hint, onfocus: hint }),
       text,
       key && h('kbd', null, key),
     );
   }
 
+  #commandsOnNode(now) {
+    const { actions, ui: { node: name } } = this.#app, node = now.nodes.get(name);
+    return [
+      isIsolated(now, name)
+        ? this.#button('i', 'Reconnect', actions.reconnect(name))
+        : this.#button('i', 'Isolate', actions.isolate(name)),
+      node.availability === 'drain'
+        ? this.#button('d', 'Activate', actions.availability(name, 'active'))
+        : this.#button('d', 'Drain', actions.availability(name, 'drain')),
+      node.role !== 'worker' && leaderOf(now)?.node !== name && this.#button('l', 'Make leader', actions.lead(name)),
+    ];
+  }
+
   #commands(now) {
-    const { actions, isSimulated, ui } = this.#app,
-      node = now.nodes.get(ui.node),
-      service = now.services.get(ui.service);
-    if (node) {
-      return [
-        h('b', { key: 'what' }, ui.node),
-        isIsolated(now, ui.node)
-          ? this.#button('i', 'Reconnect', actions.reconnect(ui.node))
-          : this.#button('i', 'Isolate', actions.isolate(ui.node)),
-        node.availability === 'drain'
-          ? this.#button('d', 'Activate', actions.availability(ui.node, 'active'))
-          : this.#button('d', 'Drain', actions.availability(ui.node, 'drain')),
-        node.role !== 'worker' && this.#button('l', 'Make leader', actions.lead(ui.node)),
-      ];
-    }
+    const { isSimulated, ui } = this.#app, service = now.services.get(ui.service);
     if (service) return this.#commandsOn(service);
     return isSimulated === false
       ? h('span', { key: 'hint', class: 'soft' }, 'Select a node or a service.')
@@ -410,6 +422,13 @@ export class NodesView {
     const isBlank = !now.nodes.size,
       found = past || ui.silent || app.isSimulated ? [] : severe(ui.health),
       width = (id) => this.#sizes[`${id}-in`] ?? {};
+    const hint = !past && this.#tour.step();
+    const drawing = {
+      ...ui,
+      beats: past || ui.silent || ui.isBusy ? 0 : ui.beats,
+      why: (!past && app.details?.found.waiting?.nodes) || ANYWHERE,
+      suggested: hint?.ends,
+    };
     return [
       bar(app, 'nodes'),
       h(
@@ -436,26 +455,20 @@ export class NodesView {
       h(
         'main',
         { key: 'main' },
+        hint && this.#tour.draw(hint),
         this.#panel(
           'yard',
           '',
           '',
-          yard(
-            now,
-            {
-              ...ui,
-              beats: past || ui.silent || ui.isBusy ? 0 : ui.beats,
-              why: (!past && app.details?.found.waiting?.nodes) || ANYWHERE,
-            },
-            act,
-            width('yard'),
-          ),
+          yard(now, drawing, act, width('yard')),
+          !past && now.nodes.has(ui.node) && nodeMenu(now, drawing, this.#commandsOnNode(now), width('yard')),
         ),
         this.#panel(
           'services',
           isBlank ? '' : 'Services',
           '',
           !isBlank && services(now, ui, act, past ? 'past' : mode),
+          !past && !hint && this.#tour.drawStart(),
         ),
         this.#selected(now, past, isBlank, width('logs')),
         this.#panel(
@@ -511,8 +524,6 @@ export class NodesView {
 
   #footer(now, past, isBlank) {
     const { actions, recorded, session } = this.#app;
-    const save = () =>
-      download('session.scenario.yaml', session.text(`a session on ${new Date().toISOString().slice(0, 10)}`));
     return h(
       'footer',
       { key: 'foot', hidden: isBlank },
@@ -527,13 +538,13 @@ export class NodesView {
           : [
             this.#commands(now),
             now.cuts.size > 0 && this.#button('r', 'Restore all links', actions.restore()),
-            session.steps.length > 0 &&
+            session.entries.length > 0 &&
             h('button', {
               key: 'save',
               class: 'save',
               title: 'A scenario that does the same to a simulated cluster',
-              onclick: save,
-            }, `Save ${plural(session.steps.length, 'step')} as scenario`),
+              onclick: this.#save,
+            }, `Save ${plural(session.entries.length, 'step')} as scenario`),
           ],
       ),
       recorded?.told &&

@@ -4,6 +4,7 @@ import { h, memo } from '../base/draw.js';
 import { leaderOf, votersOf } from '../base/model.js';
 import { icon } from './yard.js';
 import { sentence } from '../events/sentences.js';
+import { stateMark } from '../services/states.js';
 import { clock, fitted, isUpdating, labelWidth, number, plural, why } from '../base/words.js';
 
 export const SHOWN = 200;
@@ -13,7 +14,7 @@ const byName = new Intl.Collator('en', { numeric: true }).compare;
 const groupOf = (service) => service.stack ?? service.name;
 
 const HOW_TO_DEPLOY = {
-  full: ' yet. Enter a name below and press Deploy: the replicas appear on the nodes.',
+  full: ' yet. To add a service of your own, enter its name below.',
   'read-only': ' yet. Enter a name below, and run the command that appears there.',
 };
 
@@ -49,7 +50,7 @@ const serviceList = memo((_, model, selected, act, mode) => {
             'aria-pressed': String(selected === service.name),
             onclick: () => act.pick({ service: service.name }),
           },
-          icon(service.look),
+          icon(service),
           h('span', { class: 'name' }, service.name),
           ' ',
           h(
@@ -59,22 +60,25 @@ const serviceList = memo((_, model, selected, act, mode) => {
             ` of ${number(service.wanted)}`,
           ),
           ' ',
-          h('span', { class: 'why' }, note(service)),
+          h('span', { class: 'why' }, note(service, model)),
         ),
       ),
     ]),
   );
 });
 
-function note(service) {
+function note(service, { isSimulated }) {
   if (service.pending) return `${number(service.pending)} pending: ${why(service)}`;
   if (service.starting) return `${number(service.starting)} starting`;
   if (isUpdating(service)) return service.version ? `being updated to version ${service.version}` : 'being updated';
-  return [
-    service.runtime === 'simulated' && 'simulated',
+  const remarks = [
+    service.runtime === 'simulated' && !isSimulated && 'simulated',
+    service.isStopped && 'stopped',
     service.mode !== 'replicated' && service.mode,
     service.givenUp > 0 && `${plural(service.givenUp, 'replica')} not restarted`,
   ].filter(Boolean).join(', ');
+  const isWell = service.runs > 0 && !service.givenUp;
+  return [isWell && [stateMark({ level: 'well', word: 'running' }), ' '], remarks];
 }
 
 const HOUSEKEEPING = new Set(['PassTime', 'ReportNodes', 'ReportTasks', 'Told', 'no-op']);
@@ -104,9 +108,10 @@ const logRows = memo((_, model, width) => {
   return h(
     'svg',
     { width, height: top + voters.length * row + 4, role: 'img', 'aria-label': 'log entries of each voter' },
-    terms.filter((entry, i) => !terms[i + 1] || terms[i + 1].index - entry.index > 3).map((entry) =>
-      h('text', { class: 'term', x: x(entry.index) + 1, y: 10 }, `term ${entry.term}`)
-    ),
+    terms.length > 1 &&
+      terms.filter((entry, i) => !terms[i + 1] || terms[i + 1].index - entry.index > 3).map((entry) =>
+        h('text', { class: 'term', x: x(entry.index) + 1, y: 10 }, `term ${entry.term}`)
+      ),
     voters.map((name, i) => {
       const y = top + i * row;
       // Events tell of the leader's commits before its entries are known, and do not tell of the others': all are shown as of the last look.

@@ -2,17 +2,27 @@
 
 import { h, memo } from '../base/draw.js';
 import { leaderOf, link, votersOf } from '../base/model.js';
-import { fitted, number, plural, role } from '../base/words.js';
+import { fitted, nameInStack, number, plural, role } from '../base/words.js';
 
-const SHAPES = ['M1 1h8v8h-8z', 'M5 .4a4.6 4.6 0 1 0 .01 0z', 'M5 .6L9.8 9.2H.2z', 'M5 0L10 5 5 10 0 5z'];
+const TILE = 'M2 0h6q2 0 2 2v6q0 2 -2 2h-6q-2 0 -2 -2v-6q0 -2 2 -2z';
+const SCISSORS = 'M-1.7 1.7L3.6 -5M1.7 1.7L-3.6 -5M-3 1.4a1.9 1.9 0 1 0 .01 0M3 1.4a1.9 1.9 0 1 0 .01 0';
+const CROSS = 'M-3.5 -3.5l7 7m0 -7l-7 7';
+const LEGIBLE = 13; // px; smaller tiles have no letter
+const FEW = 5; // voters; with more, only the leader's links show their scissors all the time
 const MARKS = 120; // on a node; a node with more services than that does not show them all
 const LINE = 13; // px, of a reason
 const TILES = 200; // workers; more of them are cells that show load only
 const move = (x, y, size) => `translate(${x.toFixed(1)}px, ${y.toFixed(1)}px)${size ? ` scale(${size / 10})` : ''}`;
 
-const mark = (look, props = {}) =>
-  h('path', { d: SHAPES[look % 4], ...props, class: `mark look${look % 7} ${props.class ?? ''}` });
-export const icon = (look) => h('svg', { class: 'icon', viewBox: '-1 -1 12 12', 'aria-hidden': true }, mark(look));
+/** A service is a tile with its colour and its initial. Dots, ticks and crosses are left to states. */
+function mark({ look, name, stack }, hasLetter, props = {}) {
+  const all = { ...props, class: `mark look${look} ${props.class ?? ''}` };
+  if (!hasLetter) return h('path', { d: TILE, ...all });
+  const [initial = ''] = nameInStack(name, stack);
+  return h('g', all, h('path', { d: TILE }), h('text', { x: 5, y: 7.5 }, initial.toUpperCase()));
+}
+export const icon = (service) =>
+  h('svg', { class: 'icon', viewBox: '-.5 -.5 11 11', 'aria-hidden': true }, mark(service, true));
 
 /** What makes a drawn thing a button, for mouse, keys and screen readers. */
 const pressable = (label, press) => ({
@@ -49,11 +59,11 @@ const plan = memo((_, model, width, height, why) => {
   marks = Math.min(marks, MARKS);
   const longest = Math.max(0, ...Object.values(why).map((reason) => reason.length)) * 6; // px
   const top = longest ? 32 + LINE * Math.min(4, Math.ceil(longest / (boxWidth - 16))) : 46;
-  const cell = [15, 13, 11, 9, 7].find((size) =>
+  const cell = [17, 15, 13, 11, 9, 7].find((size) =>
     Math.ceil(marks / Math.floor((boxWidth - 14) / size)) * size <= ringHeight * 0.17
   ) ?? 7;
   const columns = Math.floor((boxWidth - 14) / cell);
-  const boxHeight = top + Math.max(2, Math.ceil(marks / columns)) * cell + 12;
+  const boxHeight = top + Math.max(ringHeight > 500 ? 2 : 1, Math.ceil(marks / columns)) * cell + 12;
   const angle = (i) =>
     (i / voters.length) * 2 * Math.PI - Math.PI / 2;
   const spread = (part, room, size) => {
@@ -115,7 +125,17 @@ function edge(box, to) {
   return { x: cx + dx * part, y: cy + dy * part };
 }
 
-function wires(model, { boxes, voters }, leader, act) {
+/** The button in the middle of a link. It says what it does while the pointer or the focus is on the link. */
+const handle = ({ x, y }, isCut) =>
+  h(
+    'g',
+    { class: 'handle', style: { transform: move(x, y) } },
+    h('circle', { r: 10 }),
+    h('path', isCut ? { class: 'cross', d: CROSS } : { class: 'scissors', d: SCISSORS }),
+    h('text', { x: 14, y: 4 }, isCut ? 'Restore' : 'Cut'),
+  );
+
+function wires(model, { boxes, voters }, leader, suggested, act) {
   return voters.flatMap((a, i) =>
     voters.slice(i + 1).map((b) => {
       const from = edge(boxes.get(a), boxes.get(b)), to = edge(boxes.get(b), boxes.get(a));
@@ -132,12 +152,19 @@ function wires(model, { boxes, voters }, leader, act) {
           ? `${b} cannot reach ${a}; press to restore it`
           : 'press to cut it'
       }`;
-      const hint = () => act.hint('toggle', a, b);
+      const hint = () => act.hint('toggle', a, b), isLed = [a, b].includes(leader?.node);
+      const classes = [
+        'wire',
+        isLed && 'led',
+        (there || back) && 'broken',
+        !isLed && voters.length > FEW && 'minor',
+        suggested?.includes(a) && suggested.includes(b) && 'suggested',
+      ];
       return h(
         'g',
         {
           key: link(a, b),
-          class: `wire ${[a, b].includes(leader?.node) ? 'led' : ''}`,
+          class: classes.filter(Boolean).join(' '),
           ...pressable(says, () => act.toggle(a, b)),
           onmouseenter: hint,
           onfocus: hint,
@@ -145,7 +172,7 @@ function wires(model, { boxes, voters }, leader, act) {
         h('title', null, says),
         half(from, there),
         half(to, back),
-        (there || back) && h('path', { class: 'cross', d: `M${middle.x - 5} ${middle.y - 5}l10 10m0 -10l-10 10` }),
+        handle(middle, there || back),
         h('line', { class: 'reach', x1: from.x, y1: from.y, x2: to.x, y2: to.y }),
       );
     })
@@ -175,10 +202,14 @@ function box(name, model, { boxes, held }, leader, picked, whyNot, act) {
   const claim = model.claims.find((one) => one.node === name);
   const what = role(node, claim, leader);
   const isDown = node.status === 'down' || node.accessible === false;
+  const isStale = claim && claim.node !== leader.node, term = claim?.term ?? node.term;
+  const isFailing = isDown || isStale || node.isPaused || node.health === 'broken';
+  const isWell = leader && !isFailing && node.role !== 'candidate' && node.availability === 'active';
   const classes = [
     'node',
-    claim && (claim.node === leader.node ? 'leader' : 'stale'),
+    claim && (isStale ? 'stale' : 'leader'),
     isDown && 'down',
+    isFailing ? 'bad' : isWell && 'well',
     node.role === 'candidate' && 'candidate',
     node.availability !== 'active' && 'away',
     picked === name && 'picked',
@@ -199,20 +230,18 @@ function box(name, model, { boxes, held }, leader, picked, whyNot, act) {
     h('rect', { class: 'frame', width: at.width, height: at.height, rx: at.width > 40 ? 5 : 1 }),
     at.votes && [
       h('path', { class: 'head', d: `M0 22V5q0 -5 5 -5H${at.width - 5}q5 0 5 5V22z` }),
-      h('text', { class: 'name', x: 8, y: 15.5 }, fitted(name, at.width - 12, 12)),
+      h('text', { class: 'name', x: 8, y: 15.5 }, fitted(name, at.width - 30, 12)),
+      h('path', { class: 'opens', d: `M${at.width - 17} 9.5l4 4l4 -4` }),
       why
         ? h(
           'foreignObject',
           { class: 'why', x: 8, y: 26, width: at.width - 16, height: at.top - 30 },
           h('div', null, why),
         )
-        : h('text', { class: 'role', x: 8, y: 37 }, what),
-      !why &&
-      h(
-        'text',
-        { class: 'fact', x: at.width - 8, y: 37 },
-        at.width > 128 || what.length < 8 ? `term ${claim?.term ?? node.term ?? '?'}` : '',
-      ),
+        : h('text', { class: 'role', x: 8, y: 37 }, isFailing ? '× ' : isWell && '✓ ', what),
+      // The followers have the term of their leader, so only a term that differs is news.
+      !why && term != null && (claim || (leader && term !== leader.term)) && at.width > 150 &&
+      h('text', { class: 'fact', x: at.width - 8, y: 37 }, `term ${term}`),
     ],
     !at.votes && at.width > 30 &&
       h(
@@ -332,7 +361,7 @@ const replicas = memo((_, model, { boxes, unit, centre }, selected) => {
         : centre.x - across * size / 2 + (n % 10) * size;
       const y = at ? at.y + at.top + Math.floor(n / at.columns) * size : centre.y + 14 + Math.floor(n / 10) * size;
       marks.push(
-        mark(service.look, {
+        mark(service, size >= LEGIBLE, {
           key: `${name} ${i}`,
           style: { transform: move(x, y, size - 1.5) },
           class: `${node ? '' : 'pending'} ${selected && selected !== name ? 'dim' : ''}`,
@@ -343,24 +372,59 @@ const replicas = memo((_, model, { boxes, unit, centre }, selected) => {
   return marks;
 });
 
+const MENU = { width: 124, row: 31, frame: 7, gap: 6 }; // px
+
+const overlaps = (a, b) => a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
+
+/** Returns the place of a menu beside the box `at`: where it covers the fewest nodes, and is farthest from the links. */
+function placeMenu(at, rows, { boxes, centre, voters }, area) {
+  const { width, gap } = MENU, height = rows * MENU.row + MENU.frame;
+  const within = (value, most) => Math.max(0, Math.min(value, most));
+  const outer = at.x > centre.x ? at.x + at.width - width : at.x;
+  const corners = [[at.x + at.width + gap, at.y], [at.x - width - gap, at.y], [outer, at.y - height - gap], [
+    outer,
+    at.y + at.height + gap,
+  ]];
+  const places = corners.map(([x, y]) => ({
+    x: within(x, area.width - width),
+    y: within(y, area.height - height),
+    width,
+    height,
+  }));
+  const covered = (place) => 2 * overlaps(place, at) + voters.filter((name) => overlaps(place, boxes.get(name))).length;
+  const distance = ({ x, y }) => Math.hypot(x + width / 2 - centre.x, y + height / 2 - centre.y);
+  return places.sort((a, b) => covered(a) - covered(b) || distance(b) - distance(a))[0];
+}
+
+/** Draws the `buttons` for the selected node beside it. */
+export function nodeMenu(model, ui, buttons, { width, height }) {
+  if (!width) return null;
+  const all = plan(model.edits, model, width, height, ui.why);
+  const at = all.boxes.get(ui.node) ?? placeIn(all.field, all.workers.indexOf(ui.node));
+  const { x, y } = placeMenu(at, buttons.filter(Boolean).length, all, { width, height });
+  const style = { left: `${x}px`, top: `${y}px`, width: `${MENU.width}px` };
+  return h(
+    'div',
+    { key: 'menu', class: 'menu', role: 'group', 'aria-label': `actions for ${ui.node}`, style },
+    buttons,
+  );
+}
+
 export function yard(model, ui, act, { width, height }) {
   if (!width || !model.nodes.size) return null;
   const { edits } = model, leader = leaderOf(model), all = plan(edits, model, width, height, ui.why);
   const pending = [...model.services.values()].reduce((sum, service) => sum + service.pending, 0);
+  const closeMenu = ({ currentTarget, target }) => ui.node && target === currentTarget && act.pick({});
   return h(
     'svg',
-    { width, height, role: 'group', 'aria-label': 'nodes and links', class: ui.isBusy && 'still' },
-    h('g', { key: 'wires' }, wires(model, all, leader, act)),
+    { width, height, role: 'group', 'aria-label': 'nodes and links', class: ui.isBusy && 'still', onclick: closeMenu },
+    h('g', { key: 'wires' }, wires(model, all, leader, ui.suggested, act)),
     h('g', { key: 'beats' }, beats(model, all, leader, ui.beats)),
     all.voters.length > 2 &&
       h(
         'g',
         { key: 'centre', class: 'centre' },
-        h(
-          'text',
-          { x: all.centre.x, y: all.centre.y + (pending ? -8 : 0) },
-          leader ? `term ${leader.term}` : 'no leader',
-        ),
+        !leader && h('text', { x: all.centre.x, y: all.centre.y + (pending ? -8 : 0) }, 'no leader'),
         pending > 0 &&
           h('text', { class: 'small', x: all.centre.x, y: all.centre.y + 7 }, `${number(pending)} pending`),
       ),

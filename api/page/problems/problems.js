@@ -1,7 +1,8 @@
 // What needs attention: each problem as the server says it, and what helps.
 
 import { h } from '../base/draw.js';
-import { isInViewOfNodes, remedy } from './remedies.js';
+import { isInViewOfNodes, labelledCommand, remedy } from './remedies.js';
+import { withoutRepetition } from '../base/shorten.js';
 import { plural } from '../base/words.js';
 
 const LEVELS = { error: 'bad', warning: 'warn', notice: 'well' };
@@ -63,7 +64,7 @@ export function linksTo({ cluster, isSimulated, set, ui }, found) {
       onclick: () => set({ onlyProblems: true }),
     }, `Show ${found.length} problems`),
     found.filter((one) => one.sentence !== ui.health.headline).slice(0, NAMED).map((one, i) =>
-      h('a', { key: `${i}`, href: of(one) }, one.sentence)
+      h('a', { key: `${i}`, href: of(one) }, withoutRepetition(one.sentence, ui.health.headline))
     ),
   ];
 }
@@ -80,8 +81,9 @@ export function problems(app) {
       h(
         'li',
         { key: `${one.kind} ${one.service ?? one.nodes ?? one.cluster ?? ''} ${one.sentence}`, class: levelOf(one) },
-        one.sentence !== health.headline && [h('b', { key: 'what' }, one.sentence), ' ', one.reason, ' '],
-        one.command && h('code', { key: 'command' }, one.command),
+        one.sentence !== health.headline &&
+          [h('b', { key: 'what' }, withoutRepetition(one.sentence, health.headline)), ' ', one.reason, ' '],
+        one.command && labelledCommand(one),
         ' ',
         !isInViewOfNodes(one) && remedy(app, one),
         one.output && h('pre', { key: 'output' }, one.output),

@@ -62,9 +62,21 @@ const REMEDIES = {
   status: (app, [, cluster]) => [`Open cluster ${cluster}`, at({ cluster }, 'services')],
 };
 
+/** The commands for which the view of nodes has its own buttons, with their purposes. */
+const IN_VIEW_OF_NODES = new Map([['link restore', 'To restore the links'], ['node list', 'To list the nodes']]);
+const purposeOf = (command) => IN_VIEW_OF_NODES.get(words(command).slice(1, 3).join(' '));
+
 /** Whether the view of nodes has its own button for the command of a problem. */
-export const isInViewOfNodes = ({ command = '' }) =>
-  ['link restore', 'node list'].includes(words(command).slice(1, 3).join(' '));
+export const isInViewOfNodes = ({ command = '' }) => Boolean(purposeOf(command));
+
+/** Draws the command of a problem, and says what it is. */
+export const labelledCommand = ({ command }) =>
+  h(
+    'span',
+    { key: 'command', class: 'command' },
+    `${purposeOf(command) ?? 'In a terminal'}, run `,
+    h('code', null, command),
+  );
 
 /** Whether the command of a problem is a rollback. */
 export const isRollback = ({ command = '' }) => words(command)[2] === 'rollback';

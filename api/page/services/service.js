@@ -48,7 +48,7 @@ export function serviceView(app, service, problem) {
         historyLink(app, 'service', name),
         stack && [' · ', h('a', { href: `#${app.cluster}/logs/${encodeURIComponent(stack)}` }, 'Logs of the stack')],
       ),
-      h('h2', null, icon(service.look), name),
+      h('h2', null, icon(service), name),
       stateMark(state),
       !problem && h('span', { class: 'note' }, app.hosts.inText(state.note)),
       actions(

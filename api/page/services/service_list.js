@@ -178,7 +178,7 @@ function drawRow(
     { key: name, role: 'row', class: `row ${level}`, onclick: open },
     cell(
       'name',
-      icon(look),
+      icon({ look, name, stack }),
       h('a', { href, class: 'to', title: name }, nameInStack(name, stack)),
       h('small', { title: what }, what),
     ),

@@ -7,7 +7,7 @@ import { standbysNote } from './standbys.js';
 import { number, why } from '../base/words.js';
 
 const JOBS = ['replicated-job', 'global-job', 'cron'];
-const MARKS = { bad: '×', warn: '!', wait: '…', well: '●', done: '✓', off: '■' };
+const MARKS = { bad: '×', warn: '!', wait: '…', well: '✓', done: '✓', off: '■' };
 const UPDATES = {
   updating: 'updating',
   rollback_started: 'rolling back',

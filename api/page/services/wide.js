@@ -4,7 +4,7 @@ import { h } from '../base/draw.js';
 import { bar, commandLine, helpDialog, MARKS } from '../base/frame.js';
 import { linksTo, severe } from '../problems/problems.js';
 import { questionView } from './questions.js';
-import { remedy } from '../problems/remedies.js';
+import { labelledCommand, remedy } from '../problems/remedies.js';
 import { server } from '../base/rest.js';
 import { verdict } from '../base/words.js';
 
@@ -60,7 +60,5 @@ export function wide(app, main, keys, isOne = false) {
 
 /** The button that helps against a problem, or else the command. */
 function help(app, problem) {
-  const { command } = problem;
-  return remedy(app, problem) ??
-    (command && h('code', { key: 'command', class: 'command', title: 'Run this in a terminal' }, command));
+  return remedy(app, problem) ?? (problem.command && labelledCommand(problem));
 }
