@@ -45,6 +45,7 @@ def shop(tag: str) -> dict:
 ACTIONS = [
     # The name in actions.js, its arguments, and the step that it becomes.
     ("deploy", ["web", "web:1", 3], {"update": {"web": {"image": "web:1", "replicas": 3}}}),
+    ("restartReplica", ["web", 1], LEFT_OUT),
     ("scale", ["web", 4], {"scale": {"web": 4}}),
     ("change", ["web", {"env": {"KEY": SECRET}}], {"update": {"web": {"force_update": 3}}}),
     ("change", ["slow", {"image": "slow:2"}], {"update": {"slow": {"image": "slow:2"}}}),
@@ -75,7 +76,6 @@ ACTIONS = [
     ("reconnect", ["node_3"], {"restore": "node_3"}),
     ("restore", [], {"heal": "all"}),
     ("pull", ["web"], LEFT_OUT),
-    ("restartReplica", ["web", 1], LEFT_OUT),
     ("upgradeDatabase", ["db", "postgres:18"], LEFT_OUT),
     ("switchover", ["db", "node_1", "a host\n  - crash: all"], LEFT_OUT),
     ("rebuildStandby", ["db", "node_1", "a host"], LEFT_OUT),

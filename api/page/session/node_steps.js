@@ -7,6 +7,7 @@ import { leaderOf, link, votersOf } from '../base/model.js';
 import { need, seconds } from './script.js';
 
 const MAX_NODES = 1000, MAX_VOTERS = 5; // of a simulation
+const NOTICE_NS = 1.1e9; // a scenario warns of a check that passes within a second of a fault
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
 export class NodeSteps {
@@ -15,6 +16,7 @@ export class NodeSteps {
   #cuts = new Set();
   #leader = null; // the claim that the scenario has imitated
   #hasLeader = false; // whether a step has waited for one since links changed
+  #lastFault_ns = -Infinity;
   #drains = []; // those that last: {node, step, since_ns}
 
   /** `model` is the cluster before the first action. */
@@ -40,6 +42,7 @@ export class NodeSteps {
       const node = argument.of ?? argument;
       const step = { drain: argument.of ? { ...argument, of: this.nameOf(node) } : this.nameOf(node) };
       this.#script.add(step);
+      this.#lastFault_ns = this.#script.elapsed_ns;
       this.#drains.push({ node, step, since_ns: this.#script.elapsed_ns });
     },
     activate: (node) => {
@@ -82,6 +85,7 @@ export class NodeSteps {
     const names = this.#electable.map((name) => `'${this.nameOf(name)}'`);
     if (names.length && !this.#hasLeader) {
       const condition = names.length === this.#voters.length ? 'leader is not None' : `leader in [${names.join(', ')}]`;
+      this.#script.wait(this.#lastFault_ns + NOTICE_NS - this.#script.elapsed_ns);
       this.#script.add({ eventually: condition, within: '30s' });
       this.#hasLeader = true;
     }
@@ -90,8 +94,7 @@ export class NodeSteps {
 
   /** Whether the leadership can go to a node, whichever node the seed has elected. */
   #canTransfer(node) {
-    const electable = this.#electable;
-    const leaders = electable.includes(this.#leader?.node) ? [this.#leader.node] : electable;
+    const electable = this.#electable, leaders = this.#leader ? [this.#leader.node] : electable;
     return electable.includes(node) && leaders.every((leader) => this.#areLinked(leader, node));
   }
 
@@ -106,20 +109,22 @@ export class NodeSteps {
     this.#leader = claim;
   }
 
-  /** Adds a step on links. `ends` are the nodes that the step names, and `body` is that of the request, in which `*` means all nodes. */
-  changeLinks(verb, ends, body) {
+  /** Adds a step on the link between two `ends`, on all links of a single one, or on all links. */
+  changeLinks(verb, ends) {
     this.#script.add({ [verb]: ends.map((name) => this.nameOf(name)).join('-') || 'all' });
-    const expand = (name) => (name === '*' ? [...this.names.keys()] : [name]);
-    if (verb === 'heal') this.#cuts.clear();
-    else {
-      for (const [from, row] of Object.entries(body)) {
-        for (const [to, isConnected] of Object.entries(row)) {
-          const links = expand(from).flatMap((a) => expand(to).filter((b) => a !== b).map((b) => link(a, b)));
-          for (const one of links) this.#cuts[isConnected ? 'delete' : 'add'](one);
-        }
-      }
+    const [node, other] = ends, others = other ? [other] : [...this.names.keys()].filter((name) => name !== node);
+    const links = node ? others.flatMap((name) => [link(node, name), link(name, node)]) : [...this.#cuts];
+    for (const one of links) {
+      if (['cut', 'isolate'].includes(verb)) this.#cuts.add(one);
+      else this.#cuts.delete(one);
     }
+    this.#noteLinkChange();
+  }
+
+  #noteLinkChange() {
     this.#hasLeader = false;
+    this.#lastFault_ns = this.#script.elapsed_ns;
+    if (!this.#electable.includes(this.#leader?.node)) this.#leader = null;
   }
 
   /** Adds steps for the links that were cut or restored elsewhere. */
@@ -129,11 +134,11 @@ export class NodeSteps {
       cut: cuts.filter((cut) => !this.#cuts.has(cut)),
       restore: [...this.#cuts].filter((cut) => !model.cuts.has(cut)),
     };
+    this.#cuts = new Set(cuts);
     for (const [verb, links] of Object.entries(changes)) {
       if (!links.length) continue;
       this.#script.add({ [verb]: links.map((one) => one.split(' ').map((name) => this.nameOf(name)).join('->')) });
-      this.#hasLeader = false;
+      this.#noteLinkChange();
     }
-    this.#cuts = new Set(cuts);
   }
 }

@@ -72,7 +72,7 @@ export class ScenarioWriter {
     script.add(action.says);
     try {
       need(verb, 'scenarios have no verb for it');
-      if (ON_LINKS.includes(verb)) return nodes.changeLinks(verb, action.step[verb], action.body);
+      if (ON_LINKS.includes(verb)) return nodes.changeLinks(verb, action.step[verb]);
       need(nodes.awaitLeader(), 'the simulated nodes have no majority');
       const addSteps = nodes.verbs[verb] ?? this.#services.verbs[verb];
       addSteps(action.step[verb], entry);

@@ -74,7 +74,7 @@ export class ServiceSteps {
     },
 
     backup: (volume) => {
-      this.#needVolume(volume, 'backups');
+      this.#awaitVolume(volume, 'backups');
       this.#script.add({ backup: volume, within: '1m' });
       this.#backedUp.add(volume);
     },
@@ -84,7 +84,7 @@ export class ServiceSteps {
       this.#script.add({ restore, within: '5m' });
     },
     use_volume: ({ volume, node }) => {
-      this.#needVolume(volume, 'volumes');
+      this.#awaitVolume(volume, 'volumes');
       this.#script.add({ use_volume: { volume, node: this.#nodes.nameOf(node), accept_loss: true } });
     },
   };
@@ -103,10 +103,12 @@ export class ServiceSteps {
     return [...this.#services].filter(([name, { stack }]) => (stack ?? name) === owner).map(([name]) => name).sort();
   }
 
-  #needVolume(volume, field) {
+  /** Waits for a volume, which a spec has to name in this `field`. */
+  #awaitVolume(volume, field) {
     const has = ({ stack, spec }) =>
       spec[field]?.some(({ source, volume: name = source }) => [name, `${stack}_${name}`].includes(volume));
     need([...this.#services.values()].some(has), 'the scenario lacks the volume or its backups');
+    this.#script.wait(SETTLE_NS); // A volume only exists once its replica has started.
   }
 
   /** Adds steps for the services that were created elsewhere, as soon as there can be a leader. */
