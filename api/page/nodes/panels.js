@@ -2,9 +2,10 @@
 
 import { h, memo } from '../base/draw.js';
 import { leaderOf, votersOf } from '../base/model.js';
+import { problemsByService } from '../problems/problems.js';
 import { icon } from './yard.js';
 import { sentence } from '../events/sentences.js';
-import { stateMark } from '../services/states.js';
+import { stateMark, stateOf } from '../services/states.js';
 import { clock, fitted, isUpdating, labelWidth, number, plural, why } from '../base/words.js';
 
 export const SHOWN = 200;
@@ -18,9 +19,10 @@ const HOW_TO_DEPLOY = {
   'read-only': ' yet. Enter a name below, and run the command that appears there.',
 };
 
-export const services = (model, ui, act, mode) => serviceList(model.edits, model, ui.service, act, mode);
+export const services = (model, ui, act, mode) =>
+  serviceList(model.edits, model, ui.service, act, mode, mode === 'past' ? null : ui.health);
 let order = []; // names as they were drawn last: to sort what is nearly sorted is quick
-const serviceList = memo((_, model, selected, act, mode) => {
+const serviceList = memo((_, model, selected, act, mode, health) => {
   const waits = new Set([...model.services.values()].filter((service) => service.pending).map(groupOf));
   const all = [...new Set([...order, ...model.services.keys()])].map((name) => model.services.get(name)).filter(Boolean)
     .sort((a, b) =>
@@ -28,6 +30,7 @@ const serviceList = memo((_, model, selected, act, mode) => {
     );
   order = all.map((service) => service.name);
   if (!all.length) return h('p', { class: 'empty' }, `Nothing is deployed${HOW_TO_DEPLOY[mode] ?? '.'}`);
+  const problems = problemsByService(health);
   const longest = Math.max(...all.slice(0, SHOWN).map(({ name }) => name.length));
   return h(
     'ul',
@@ -60,25 +63,24 @@ const serviceList = memo((_, model, selected, act, mode) => {
             ` of ${number(service.wanted)}`,
           ),
           ' ',
-          h('span', { class: 'why' }, note(service, model)),
+          h('span', { class: 'why' }, note(service, problems.get(service.name), model)),
         ),
       ),
     ]),
   );
 });
 
-function note(service, { isSimulated }) {
+function note(service, problem, model) {
   if (service.pending) return `${number(service.pending)} pending: ${why(service)}`;
   if (service.starting) return `${number(service.starting)} starting`;
   if (isUpdating(service)) return service.version ? `being updated to version ${service.version}` : 'being updated';
   const remarks = [
-    service.runtime === 'simulated' && !isSimulated && 'simulated',
-    service.isStopped && 'stopped',
+    service.runtime === 'simulated' && !model.isSimulated && 'simulated',
     service.mode !== 'replicated' && service.mode,
     service.givenUp > 0 && `${plural(service.givenUp, 'replica')} not restarted`,
   ].filter(Boolean).join(', ');
-  const isWell = service.runs > 0 && !service.givenUp;
-  return [isWell && [stateMark({ level: 'well', word: 'running' }), ' '], remarks];
+  // Without a leader, nobody knows which replicas run.
+  return [leaderOf(model) && [stateMark(stateOf(service, problem)), ' '], remarks];
 }
 
 const HOUSEKEEPING = new Set(['PassTime', 'ReportNodes', 'ReportTasks', 'Told', 'no-op']);

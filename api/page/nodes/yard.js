@@ -18,7 +18,7 @@ const move = (x, y, size) => `translate(${x.toFixed(1)}px, ${y.toFixed(1)}px)${s
 function mark({ look, name, stack }, hasLetter, props = {}) {
   const all = { ...props, class: `mark look${look} ${props.class ?? ''}` };
   if (!hasLetter) return h('path', { d: TILE, ...all });
-  const [initial = ''] = nameInStack(name, stack);
+  const [initial = ''] = nameInStack(name, stack).replace(/^id-/, ''); // Service calls name services id-1, id-2, …
   return h('g', all, h('path', { d: TILE }), h('text', { x: 5, y: 7.5 }, initial.toUpperCase()));
 }
 export const icon = (service) =>
@@ -372,7 +372,7 @@ const replicas = memo((_, model, { boxes, unit, centre }, selected) => {
   return marks;
 });
 
-const MENU = { width: 124, row: 31, frame: 7, gap: 6 }; // px
+const MENU = { width: 124, row: 31, frame: 7, gap: 2 }; // px
 
 const overlaps = (a, b) => a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
 
