@@ -178,6 +178,7 @@ def test_a_session_without_a_majority_runs_too(visit, server, tmp_path):
     expect(service(page, "web")).to_contain_text("5 of 5")
     server.call("PUT", "/clusters/0/connections", cuts)
     expect(headline(page)).to_contain_text("no leader")
+    expect(service(page, "web")).not_to_contain_text("running")
     page.keyboard.press("r")
     expect(headline(page)).to_contain_text("All is well")
     page.evaluate(RUN, ["scale", ["web", 6]])
