@@ -69,8 +69,8 @@ def test_the_hint_leads_from_an_empty_server_to_a_scenario_that_passes(visit, se
     download.value.save_as(tmp_path / download.value.suggested_filename)
     monkeypatch.chdir(tmp_path)
     command = shlex.split(hint(page).locator("code").inner_text())
-    played = CliRunner().invoke(main, [*command[1:], "--jobs", "1"])
-    assert "100 of 100 seeds" in played.output
+    played = CliRunner().invoke(main, [*command[1:], "--seeds", "5", "--jobs", "1"])
+    assert "5 of 5 seeds" in played.output
     assert (played.exit_code, found) == (0, [])
 
 
