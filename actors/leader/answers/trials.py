@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator
+from functools import cache
 
 from ...messages import Question
 from ...rollouts.judgements import MAX_START_S
@@ -11,7 +12,6 @@ from ...rollouts.request_failures import LATEST_S, is_judged
 from ...rollouts.trials import SiteInFront, Trial
 from ...state.releases.departures import list_heirs
 from ...state.services.serves_nobody import read_stage
-from ...state.services.starts.first_starts import is_new_database
 from ...state.specs.databases.files import is_database_server
 from ...state.specs.service import has_docker_networks
 from ...state.tables.services import Service, list_with_dependencies
@@ -20,134 +20,132 @@ from .kinds import QuestionKind, Source
 
 
 def _list_trials(source: Source, question: Question) -> list[Trial]:
-    """List all trials. The question names the services that have been deployed lately."""
-    trials = [*_list_updates(source), *_list_handovers(source)]
+    """List all trials. The question names the services that may have a new version."""
+    survey = _Survey(source)
+    trials = [*survey.list_updates(), *survey.list_handovers()]
     compared = {trial["service"] for trial in trials if "site" not in trial}
-    others = [service for service in source.state.service_table() if service.name not in compared]
-    return [*trials, *_list_new_versions(source, others, set(question.names))]
+    others = [service for service in source.state.service_table().publishing() if service.name not in compared]
+    return [*trials, *survey.list_new_versions(others, set(question.names))]
 
 
-def _list_updates(source: Source) -> Iterator[Trial]:
-    """List the updates whose answers to clients can be compared with the answers of the version that ran before. The
-    clients are the service's own, or the visitors of the sites that depend on it."""
-    sites: dict[str, dict[str, list[SiteInFront]]] = {}
-    for service in source.state.service_table().unsettled():
-        update = service.update
-        if update is None or service.previous is None or update.state != "updating" or not update.previous_ran:
-            continue
-        if update.message or update.restored_version is not None or not _is_judged(service):
-            continue
-        if service.stack and service.stack not in sites:
-            sites[service.stack] = _map_sites_in_front(source, service.stack)
-        in_front = [] if service.spec.is_job else sites.get(service.stack, {}).get(service.name, [])
-        if not (in_front or _has_visitors(service)):
-            continue
-        age_s = 0.0 if update.monitors_again else (source.now_ms - update.started_ms) / 1_000
-        trial = _describe_trial(source, service, age_s)
-        trial["is_update"] = True
-        trial["held_until_ms"] = update.held_until_ms
-        trial["awaits_canary"] = _awaits_canary(source, service)
-        if _has_visitors(service):
-            yield trial
-        for site in in_front:
-            yield trial | {"site": site}
+class _Survey:
+    """Answers one question, and remembers what the services of a stack have in common."""
 
+    def __init__(self, source: Source) -> None:
+        self._source = source
+        self._table = source.state.service_table()
+        self._sites_in_front = cache(self._map_sites_in_front)
+        self._databases = cache(self._list_databases)
 
-def _list_handovers(source: Source) -> Iterator[Trial]:
-    """List the new services that get the clients of a leaving one, while they are on trial."""
-    state, table = source.state, source.state.service_table()
-    for leaver in table.departing():
-        departure = leaver.departure
-        assert departure is not None
-        for heir in filter(_is_judged_as_heir, list_heirs(table, leaver)):
-            if not state.is_heir_on_trial(leaver, heir, source.now_ms):
+    def list_updates(self) -> Iterator[Trial]:
+        """List the updates whose answers to clients can be compared with the answers of the version that ran before.
+        The clients are the service's own, or the visitors of the sites that depend on it."""
+        for service in self._table.unsettled():
+            update = service.update
+            if update is None or service.previous is None or update.state != "updating" or not update.previous_ran:
                 continue
-            yield _describe_trial(source, heir, (source.now_ms - departure.since_ms) / 1_000) | {
-                "is_update": True,
-                "old": leaver.template,
-                "held_until_ms": departure.held_until_ms,
-                "predecessor": (leaver.name, leaver.data_number),
-            }
+            if update.message or update.restored_version is not None or not _is_judged(service):
+                continue
+            is_in_stack = service.stack and not service.spec.is_job
+            sites = self._sites_in_front(service.stack).get(service.name, []) if is_in_stack else []
+            if not (sites or _has_visitors(service)):
+                continue
+            age_s = 0.0 if update.monitors_again else (self._source.now_ms - update.started_ms) / 1_000
+            trial = self._describe_trial(service, age_s)
+            trial["is_update"] = True
+            trial["held_until_ms"] = update.held_until_ms
+            trial["awaits_canary"] = _awaits_canary(self._source, service)
+            if _has_visitors(service):
+                yield trial
+            for site in sites:
+                yield trial | {"site": site}
 
+    def list_handovers(self) -> Iterator[Trial]:
+        """List the new services that get the clients of a leaving one, while they are on trial."""
+        state, now_ms = self._source.state, self._source.now_ms
+        for leaver in self._table.departing():
+            departure = leaver.departure
+            assert departure is not None
+            for heir in filter(_is_judged_as_heir, list_heirs(self._table, leaver)):
+                if not state.is_heir_on_trial(leaver, heir, now_ms):
+                    continue
+                yield self._describe_trial(heir, (now_ms - departure.since_ms) / 1_000) | {
+                    "is_update": True,
+                    "old": leaver.template,
+                    "held_until_ms": departure.held_until_ms,
+                    "predecessor": (leaver.name, leaver.data_number),
+                }
 
-def _list_new_versions(source: Source, services: list[Service], deployed: Collection[str]) -> Iterator[Trial]:
-    """List the versions that may turn out to serve nobody, or to serve somebody after all. Trouble that begins more
-    than MAX_START_S after the first start of a version says nothing about its release."""
-    for service in services:
-        if read_stage(service):
-            yield _describe_trial(source, service, math.inf)
-        elif service.name in deployed and service.replicas and _has_visitors(service) and _is_judged(service):
-            age_s = source.state.measure_version_age_s(service, source.now_ms)
-            if age_s < MAX_START_S:
-                yield _describe_trial(source, service, age_s + LATEST_S)
+    def list_new_versions(self, services: list[Service], watched: Collection[str]) -> Iterator[Trial]:
+        """List the versions that may turn out to serve nobody, or to serve somebody after all. Trouble that begins more
+        than MAX_START_S after the first start of a version says nothing about its release."""
+        for service in services:
+            if read_stage(service):
+                trial = self._describe_trial(service, math.inf)
+            elif service.name in watched and service.replicas and _is_judged(service):
+                age_s = self._source.state.measure_version_age_s(service, self._source.now_ms)
+                if age_s >= MAX_START_S:
+                    continue
+                trial = self._describe_trial(service, age_s + LATEST_S)
+            else:
+                continue
+            yield trial | {"running_s": _measure_running_s(self._source, service)}
 
-
-def _describe_trial(source: Source, service: Service, age_s: float) -> Trial:
-    """Describe the current version of a service, as if it were not part of an update."""
-    trial = Trial(
-        service=service.name,
-        number=service.data_number,
-        new=service.template,
-        old=0 if service.previous is None else previous_template(service),
-        age_s=age_s,
-        now_ms=source.now_ms,
-        held_until_ms=0,
-        has_check=service.spec.has_health_check,
-        is_update=False,
-        running_s=_measure_running_s(source, service),
-        ready_s=_measure_ready_s(source, service),
-    )
-    if service.serves_nobody is not None:
-        trial["recorded"] = service.serves_nobody.index, read_stage(service)
-    return trial
-
-
-def _measure_ready_s(source: Source, service: Service) -> float:
-    """Return for how long all that a service may need has been running. Many files do not say that a service depends on
-    its database."""
-    table = source.state.service_table()
-    stack = table.of_stack(service.stack) if service.stack else ()
-    databases = [other for other in stack if is_database_server(other.spec)]
-    ready_s = math.inf
-    for needed in (*list_with_dependencies(table, service), *databases):
-        if needed is service or needed.spec.is_job or not needed.replicas:
-            continue
-        running_s = _measure_running_s(source, needed)
-        if is_new_database(needed) and source.state.is_database_starting(needed.name, source.now_ms):
-            return 0.0
-        if running_s or _is_being_replaced(needed):
-            ready_s = min(ready_s, running_s)
-    return ready_s
-
-
-def _is_judged_as_heir(service: Service) -> bool:
-    """Check whether a service is judged by comparing it with the leaving service that it replaces. If its own previous
-    version was running, it is judged by its update instead, and can be rolled back."""
-    has_way_back = service.update is not None and service.update.previous_ran
-    return not has_way_back and is_judged(service.spec.update.max_failure_ratio)
-
-
-def _map_sites_in_front(source: Source, stack: str) -> dict[str, list[SiteInFront]]:
-    """List the unchanged sites of a stack, by each of their dependencies that is being replaced."""
-    table = source.state.service_table()
-    sites: dict[str, list[SiteInFront]] = {}
-    for site in table.of_stack(stack):
-        if not _has_visitors(site) or not _is_judged(site) or _is_being_replaced(site):
-            continue
-        if site.departure is not None:
-            continue  # It belongs to the previous release, and may have lost what it needs.
-        replaced = [needed for needed in list_with_dependencies(table, site) if _is_being_replaced(needed)]
-        running_s = min([_measure_running_s(source, needed) for needed in replaced], default=0.0)
-        in_front = SiteInFront(
-            name=site.name,
-            version=(site.data_number, site.template),
-            running_s=running_s,
-            has_docker_port=any(port.mode == "host" for port in site.spec.ports),
-            has_docker_networks=has_docker_networks(site.spec),
+    def _describe_trial(self, service: Service, age_s: float) -> Trial:
+        """Describe the current version of a service, as if it were not part of an update."""
+        trial = Trial(
+            service=service.name,
+            number=service.data_number,
+            new=service.template,
+            old=0 if service.previous is None else previous_template(service),
+            age_s=age_s,
+            now_ms=self._source.now_ms,
+            held_until_ms=0,
+            has_check=service.spec.has_health_check,
+            is_update=False,
+            running_s=0.0,
+            ready_s=self._measure_ready_s(service),
         )
-        for needed in replaced:
-            sites.setdefault(needed.name, []).append(in_front)
-    return sites
+        if service.serves_nobody is not None:
+            trial["recorded"] = service.serves_nobody.index, read_stage(service)
+        return trial
+
+    def _measure_ready_s(self, service: Service) -> float:
+        """Return for how long all that a service may need has been running. Many files do not say that a service
+        depends on its database."""
+        ready_s = math.inf
+        for needed in (*list_with_dependencies(self._table, service), *self._databases(service.stack)):
+            if needed is service or needed.spec.is_job or not needed.replicas:
+                continue
+            if self._source.state.is_database_starting(needed.name, self._source.now_ms):
+                return 0.0
+            running_s = _measure_running_s(self._source, needed)
+            if running_s or _is_being_replaced(needed):
+                ready_s = min(ready_s, running_s)
+        return ready_s
+
+    def _list_databases(self, stack: str) -> list[Service]:
+        return [service for service in self._table.of_stack(stack) if stack and is_database_server(service.spec)]
+
+    def _map_sites_in_front(self, stack: str) -> dict[str, list[SiteInFront]]:
+        """List the unchanged sites of a stack, by each of their dependencies that is being replaced."""
+        sites: dict[str, list[SiteInFront]] = {}
+        for site in self._table.of_stack(stack):
+            if not _has_visitors(site) or not _is_judged(site) or _is_being_replaced(site):
+                continue
+            if site.departure is not None:
+                continue  # It belongs to the previous release, and may have lost what it needs.
+            replaced = [needed for needed in list_with_dependencies(self._table, site) if _is_being_replaced(needed)]
+            in_front = SiteInFront(
+                name=site.name,
+                version=(site.data_number, site.template),
+                running_s=min([_measure_running_s(self._source, needed) for needed in replaced], default=0.0),
+                has_docker_port=any(port.mode == "host" for port in site.spec.ports),
+                has_docker_networks=has_docker_networks(site.spec),
+            )
+            for needed in replaced:
+                sites.setdefault(needed.name, []).append(in_front)
+        return sites
 
 
 def _measure_running_s(source: Source, service: Service) -> float:
@@ -157,6 +155,13 @@ def _measure_running_s(source: Source, service: Service) -> float:
     if service.spec.is_job or not new or len(new) < max(len(replicas), service.replicas):
         return 0.0
     return (source.now_ms - new.last_change_ms(0)) / 1_000
+
+
+def _is_judged_as_heir(service: Service) -> bool:
+    """Check whether a service is judged by comparing it with the leaving service that it replaces. If its own previous
+    version was running, it is judged by its update instead, and can be rolled back."""
+    has_way_back = service.update is not None and service.update.previous_ran
+    return not has_way_back and is_judged(service.spec.update.max_failure_ratio)
 
 
 def _is_being_replaced(service: Service) -> bool:

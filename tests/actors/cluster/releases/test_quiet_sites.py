@@ -128,3 +128,11 @@ def test_later_errors_do_not_count_against_a_release(shop):
     shop.follow(shop.deploy(shop.services(1, "errors") | {"worker": shop.services(2)["worker"]}))
     shop.wait(40)
     assert outcomes(shop) == ["worked", "worked"]
+
+
+def test_a_release_fails_if_its_first_visitors_come_late_and_only_get_errors(shop):
+    assert shop.release(1, "errors")["state"] == "succeeded"
+    shop.wait(20)
+    shop.visited = shop.hosts
+    shop.wait(60)
+    assert outcomes(shop) == ["failed"]
