@@ -61,7 +61,7 @@ def echo_edited_settings(
 
 
 def _select_replicas(client: Client, containers: Sequence[Container], service: str) -> list[Container]:
-    """Select the containers of a service, without those that an update is stopping."""
+    """Select the containers of a service, unless an update is stopping them."""
     own = [container for container in containers if container["Labels"].get(f"{LABEL}service") == service]
     if len({container["Labels"].get(f"{LABEL}version") for container in own}) < 2:
         return own

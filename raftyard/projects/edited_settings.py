@@ -21,7 +21,7 @@ from .mounted_settings import MAX_FILES, SETTINGS_ENDINGS
 MAX_BYTES = 1 << 20
 """A larger file or directory counts as data."""
 _SETTINGS_PLACES = ("/etc/", "/usr/local/etc/")
-_SETTINGS_FOLDERS = ("/conf", "/conf.d", "/config", "/settings")
+_SETTINGS_FOLDERS = ("conf", "conf.d", "config", "settings")
 _FIRST_START = "/docker-entrypoint-initdb.d"
 """Databases only read this directory while they have no data, so a restart would change nothing."""
 _LEFTOVERS = ("~", ".swp", ".swx", ".DS_Store", ".git")
@@ -89,6 +89,6 @@ def _are_settings(bind: Bind, files: Sequence[Path]) -> bool:
         return False
     if files == [Path(bind.source)] or bind.target.startswith(_SETTINGS_PLACES):
         return True
-    if bind.source.endswith(_SETTINGS_FOLDERS) or bind.target.endswith(_SETTINGS_FOLDERS):
+    if Path(bind.source).name in _SETTINGS_FOLDERS or Path(bind.target).name in _SETTINGS_FOLDERS:
         return True
     return 2 * sum(file.name.endswith(SETTINGS_ENDINGS) for file in files) > len(files)

@@ -10,8 +10,9 @@ import pytest
 from msgspec.structs import replace
 from project_in_place import project as project
 
+from raftyard.actors.causes.kinds import ImageNotPulled
 from raftyard.actors.errors import InvalidRequest
-from raftyard.actors.runtimes.simulated import runtime as simulated
+from raftyard.actors.runtimes.simulated import images, runtime as simulated
 from raftyard.cli.client.docker_logins import find_docker_login
 from raftyard.cli.errors import Failed
 from raftyard.cli.stacks import deployment
@@ -82,7 +83,11 @@ def test_a_failed_post_start_runs_again_in_a_new_replica(shop, monkeypatch):
     assert "up to date" in shop.run("up").stdout
 
 
-def test_a_login_is_only_passed_on_with_consent(shop, docker_config, monkeypatch):
+@pytest.mark.parametrize(
+    "refusal", ["no basic auth credentials", "You have reached your unauthenticated pull rate limit."]
+)
+def test_a_login_is_only_passed_on_with_consent(shop, docker_config, monkeypatch, refusal):
+    monkeypatch.setattr(images, "ImageNotPulled", lambda image, answer: ImageNotPulled(image=image, answer=refusal))
     shop.write(web=QUICK)
     shop.run("up")
     shop.write(web=QUICK | {"image": f"{HUB}/app:2"})
