@@ -41,7 +41,7 @@ class FailingPort(Message, frozen=True, kw_only=True, gc=False):
 
 
 class BrokenPort(Message, frozen=True, kw_only=True, gc=False):
-    """A port with a broken path, see `BrokenPath` in `programs/proxy/traffic.py`."""
+    """A port with a broken path, see `BrokenPath` in `programs/proxy/broken_paths.py`."""
 
     cluster: str
     service: str

@@ -1,4 +1,4 @@
-"""Reports the paths that used to succeed and now only get server errors, as `programs/proxy/traffic.py` finds
+"""Reports the paths that used to succeed and now only get server errors, as `programs/proxy/broken_paths.py` finds
 them. Paths can contain secrets, so none is named."""
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ _EXPLAINING = ("requests-fail", "replica-fails")
 
 
 class BrokenPathReport(TypedDict):
-    """The fields of `BrokenPath` in `programs/proxy/traffic.py`. Hosts exchange this, so fields are only added."""
+    """The fields of `BrokenPath` in `programs/proxy/broken_paths.py`. Hosts exchange this, so fields are only added."""
 
     service: str
     errors: int

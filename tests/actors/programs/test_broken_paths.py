@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from raftyard.actors.programs.proxy.traffic import MAX_KNOWN_PATHS, BrokenPath, BrokenPaths
+from raftyard.actors.programs.proxy.broken_paths import MAX_KNOWN_PATHS, BrokenPath, BrokenPaths
 
 OLD, NEW = frozenset([(7, 1)]), frozenset([(7, 2)])
 CHECKOUT = 1

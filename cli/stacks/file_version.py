@@ -18,10 +18,10 @@ from raftyard.projects.server_facts import deployed_services
 from raftyard.projects.service_choice import ServiceChoice, load_chosen
 
 from ..client.stated_project import stated_sources
-from ..stacks.deployment_request import Deployment
-from ..stacks.file_messages import echo_note, naming
-from ..stacks.reading import read_project
 from ..wrapping import echo_wrapped
+from .deployment_request import Deployment
+from .file_messages import echo_note, naming
+from .reading import read_project
 
 
 def read_image_and_variables(client: Client, service: Mapping[str, Any]) -> dict[str, Any]:
