@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 RENEW_MS = 2_000
-KNOCK_MS = 3_000
+PROBE_AFTER_MS = 3_000
 """After this silence, a host tries to connect to the other machine."""
 LOST_MS = 5_000
 """After this silence, the source asks the leader to release it from the heir."""

@@ -73,7 +73,7 @@ def explain_preemption(plan: Plan) -> Reasons:
 def _waits(state: ClusterState, record: ServiceRecord) -> bool:
     is_updating = record.update is not None and record.update.is_active
     if not record.pending:
-        return is_updating and not state.is_held(record.name)
+        return is_updating and not state.has_waiting_version(record.name)
     return not state.waits_to_start(record.name)
 
 

@@ -59,7 +59,7 @@ def next_step(
     update = state.active_update(record.name)
     if update is None:
         return UpdateStep(extra=_count_held_canaries(record, alive))
-    if state.is_held(record.name):
+    if state.has_waiting_version(record.name):
         return UpdateStep(leaves=alive if state.is_in_way_of_step(record.name) else NO_TASKS)
     at_once = update.parallelism or replicas
     if returning := state.count_returning(record.name):

@@ -3,9 +3,9 @@
 Waitress asks all connections what they wait for before each wait, and is woken after each response to ask again. With
 1,500 clients, that takes milliseconds per request. Here, the system watches each socket for what it last waited for:
 
-- What a connection needs in addition is watched as soon as it says so (`check`).
-- What it no longer needs is only noticed when it happens. A client usually sends nothing until it has the response, so
-  a request and its response change nothing.
+- `check` registers new read or write events at once.
+- An event that is no longer needed is only unregistered when it occurs. A client usually sends nothing until it has the
+  response, so a request and its response change nothing.
 """
 
 from __future__ import annotations
@@ -47,16 +47,16 @@ class Loop(dict[int, Any]):
         self._wakeup = _Wakeup()
         self._selector.register(self._wakeup.receiver, EVENT_READ, self._wakeup)
 
-    def __setitem__(self, fd: int, thing: Any) -> None:
-        super().__setitem__(fd, thing)
+    def __setitem__(self, fd: int, dispatcher: Any) -> None:
+        super().__setitem__(fd, dispatcher)
         self._wait_s = CHECK_ALL_S
-        self._watch(fd, thing, EVENT_READ)
+        self._watch(fd, dispatcher, EVENT_READ)
 
     def __delitem__(self, fd: int) -> None:
         with self._lock:
-            thing = self[fd]
+            dispatcher = self[fd]
             super().__delitem__(fd)
-            self._select(fd, thing, 0)
+            self._select(fd, dispatcher, 0)
 
     @property
     def is_current(self) -> bool:
@@ -69,11 +69,10 @@ class Loop(dict[int, Any]):
         if not self.is_current:
             self._wakeup.send()
 
-    def check(self, thing: Any) -> None:
-        """Start to watch any additional events that `thing`, a port or a connection, now waits for. Any thread may call
-        this."""
-        if _needs(thing) & ~self._watched.get(thing._fileno, 0):
-            self.call(lambda: self._add_needs(thing))
+    def check(self, dispatcher: Any) -> None:
+        """Register the new events that a port or a connection waits for. Any thread may call this."""
+        if _needs(dispatcher) & ~self._watched.get(dispatcher._fileno, 0):
+            self.call(lambda: self._add_needs(dispatcher))
 
     def turn(self) -> None:
         """Wait until something happens, for a second at most if there are connections, and handle it."""
@@ -86,9 +85,9 @@ class Loop(dict[int, Any]):
         self._check_ports()
         if monotonic() >= self._check_all_at:
             self._check_all_at = monotonic() + CHECK_ALL_S
-            for thing in tuple(self.values()):
-                self._add_needs(thing)
-            has_work = self._full or not all(thing.accepting for thing in tuple(self.values()))
+            for dispatcher in tuple(self.values()):
+                self._add_needs(dispatcher)
+            has_work = self._full or not all(dispatcher.accepting for dispatcher in tuple(self.values()))
             self._wait_s = CHECK_ALL_S if has_work else RESTING_CHECK_S
         self.make_calls()
 
@@ -102,16 +101,16 @@ class Loop(dict[int, Any]):
         self._selector.close()
         self._wakeup.close()
 
-    def _handle(self, fd: int, thing: Any, events: int) -> None:
-        needs = _needs(thing)
+    def _handle(self, fd: int, dispatcher: Any, events: int) -> None:
+        needs = _needs(dispatcher)
         if events & needs:
-            _dispatch_events(thing, events & needs)
+            _dispatch_events(dispatcher, events & needs)
         else:
-            self._watch(fd, thing, needs)
-            if thing.accepting:
-                self._full.append(thing)
+            self._watch(fd, dispatcher, needs)
+            if dispatcher.accepting:
+                self._full.append(dispatcher)
         # Also after watching for less, because another thread may have finished a response in the meantime.
-        self._add_needs(thing)
+        self._add_needs(dispatcher)
 
     def _check_ports(self) -> None:
         full, self._full = self._full, []
@@ -120,28 +119,28 @@ class Loop(dict[int, Any]):
             if port._fileno in self and port._fileno not in self._watched:
                 self._full.append(port)
 
-    def _add_needs(self, thing: Any) -> None:
-        watched = self._watched.get(thing._fileno, 0)
-        needs = _needs(thing)
+    def _add_needs(self, dispatcher: Any) -> None:
+        watched = self._watched.get(dispatcher._fileno, 0)
+        needs = _needs(dispatcher)
         if needs & ~watched:
-            self._watch(thing._fileno, thing, watched | needs)
+            self._watch(dispatcher._fileno, dispatcher, watched | needs)
 
-    def _watch(self, fd: int, thing: Any, events: int) -> None:
+    def _watch(self, fd: int, dispatcher: Any, events: int) -> None:
         with self._lock:
-            if self.get(fd) is thing:  # not closed
-                self._select(fd, thing, events)
+            if self.get(fd) is dispatcher:  # not closed
+                self._select(fd, dispatcher, events)
 
-    def _select(self, fd: int, thing: Any, events: int) -> None:
+    def _select(self, fd: int, dispatcher: Any, events: int) -> None:
         watched = self._watched.pop(fd, 0)
         if events:
             self._watched[fd] = events
         if events and not watched:
-            self._selector.register(fd, events, thing)
+            self._selector.register(fd, events, dispatcher)
         elif watched and not events:
             # Otherwise, the system would report again and again that the client has disconnected.
             self._selector.unregister(fd)
         elif watched != events:
-            self._selector.modify(fd, events, thing)
+            self._selector.modify(fd, events, dispatcher)
 
 
 class _Wakeup:
@@ -170,19 +169,19 @@ class _Wakeup:
             self.receiver.close()
 
 
-def _dispatch_events(thing: Any, events: int) -> None:
+def _dispatch_events(dispatcher: Any, events: int) -> None:
     """Let a port or a connection read and write. Waitress's function for this needs `poll`, which Windows lacks."""
     try:
         if events & EVENT_READ:
-            thing.handle_read_event()
+            dispatcher.handle_read_event()
         if events & EVENT_WRITE:
-            thing.handle_write_event()
+            dispatcher.handle_write_event()
     except Exception as error:
         if isinstance(error, OSError) and error.errno in wasyncore._DISCONNECTED:
-            thing.handle_close()
+            dispatcher.handle_close()
         else:
-            thing.handle_error()
+            dispatcher.handle_error()
 
 
-def _needs(thing: Any) -> int:
-    return (EVENT_READ if thing.readable() else 0) | (EVENT_WRITE if thing.writable() else 0)
+def _needs(dispatcher: Any) -> int:
+    return (EVENT_READ if dispatcher.readable() else 0) | (EVENT_WRITE if dispatcher.writable() else 0)

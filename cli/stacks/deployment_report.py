@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 MAX_LOOKUP_S = 5.0
 """How long an unchanged `up` stays silent while hosts look for newer images."""
 
-Wait = Callable[..., int]
+FollowRollout = Callable[..., int]
 """Follows the deployment, with the options of `follow`, and returns the exit code."""
 
 
@@ -48,7 +48,7 @@ def report_deployment(
     """Print what was deployed, and wait for it if the user has asked for that. Raises Exit unless it succeeds."""
     if not deployment.has_shown_dangers:
         echo_dangers(deployed.get("dangers", ()))
-    wait: Wait | None = None
+    wait: FollowRollout | None = None
     if deployment.is_waiting:
         monitor_s = deployment.max_monitor_s
         wait = partial(follow, client, deployed, deployment.timeout_s, max_monitor_s=monitor_s, is_new=notes.is_new)
@@ -68,7 +68,7 @@ def report_deployment(
 
 
 def _report_stack_deploy(
-    client: Client, deployment: Deployment, deployed: StackDetail, notes: Notes, wait: Wait | None
+    client: Client, deployment: Deployment, deployed: StackDetail, notes: Notes, wait: FollowRollout | None
 ) -> None:
     echo_warnings(deployed["warnings"], deployment.sources.label, notes.tell)
     click.echo(f"stack {deployment.name} deployed, version {deployed['version']}")
@@ -77,7 +77,7 @@ def _report_stack_deploy(
     finish(client, deployed, wait, notes.is_new)
 
 
-def _report_as_json(client: Client, deployed: StackDetail, wait: Wait | None) -> None:
+def _report_as_json(client: Client, deployed: StackDetail, wait: FollowRollout | None) -> None:
     if wait is None:
         echo_json(deployed)
         return
@@ -88,7 +88,12 @@ def _report_as_json(client: Client, deployed: StackDetail, wait: Wait | None) ->
 
 
 def _report_up(
-    client: Client, deployment: Deployment, facts: ServerFacts, deployed: StackDetail, notes: Notes, wait: Wait | None
+    client: Client,
+    deployment: Deployment,
+    facts: ServerFacts,
+    deployed: StackDetail,
+    notes: Notes,
+    wait: FollowRollout | None,
 ) -> None:
     """Print the progress and the notes of `up`. After a change, it ends with a line for each changed service."""
     echo_warnings(deployed["warnings"], deployment.sources.label, notes.tell)

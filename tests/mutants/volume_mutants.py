@@ -98,7 +98,7 @@ VOLUMES: dict[str, Mutant] = {
         UPGRADES,
     ),
     "restarts replicas of a paused update where their volumes are not": (
-        "version_to_start", "if volume_places.volumes_at(service, version) == placed.volumes else None", "",
+        "template_number_to_start", "if volume_places.volumes_at(service, version) == placed.volumes else None", "",
         volumes.test_while_an_update_with_other_volumes_is_paused_missing_replicas_wait_for_it,
     ),
     "removes a node with the newest data": (

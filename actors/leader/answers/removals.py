@@ -88,7 +88,7 @@ def add_departures(source: Source, services: dict[str, RolloutFacts | None]) -> 
         if "release" in facts and (release := state.newest_release(facts["service"]["stack"])) is not None:
             gone = [name for name, fields in release.changes.items() if fields == REMOVED and not table.find(name)]
             facts["removed"] = [name for name in gone if not state.was_step(name)]
-    leavers = table.departing()
+    leavers = table.leavers()
     for leaver in leavers:
         members = [facts for facts in known if facts["service"].get("stack") == leaver.stack]
         if members and leaver.name not in services:

@@ -63,7 +63,7 @@ class _Survey:
     def list_handovers(self) -> Iterator[Trial]:
         """List the new services that get the clients of a leaving one, while they are on trial."""
         state, now_ms = self._source.state, self._source.now_ms
-        for leaver in self._table.departing():
+        for leaver in self._table.leavers():
             departure = leaver.departure
             assert departure is not None
             for heir in filter(_is_judged_as_heir, list_heirs(self._table, leaver)):

@@ -32,14 +32,14 @@ class Departures(Controller):
 
     def next_deadline_ns(self) -> int | None:
         state = self.leader.state
-        for service in state.service_table().departing():
+        for service in state.service_table().leavers():
             if state.judge_departure(service, self.term.clock_ms()) == "monitoring":
                 return NOW
         return NOW if any(self._waiting_since_ms.values()) else None
 
     def due_commands(self) -> list[Command]:
         state = self.leader.state
-        leavers = state.service_table().departing()
+        leavers = state.service_table().leavers()
         known, self._waiting_since_ms = self._waiting_since_ms, {}
         commands: list[Command] = []
         for service in leavers:
@@ -97,7 +97,7 @@ def _list_helped(state: ClusterState, leaver: Service, term: int, now_ms: int) -
     """List the services that can start a replica only after the leaving services of this stack have been removed."""
     copy = fork(state)
     before = _list_starting(copy, now_ms)
-    for other in state.service_table().departing():
+    for other in state.service_table().leavers():
         if other.stack == leaver.stack:
             copy.apply(copy.applied_index + 1, term, RemoveService(name=other.name))
     run_everything(copy)

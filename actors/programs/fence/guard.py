@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
-KNOCK_MS, STOP_MS = 3_000, 15_000
+PROBE_AFTER_MS, STOP_MS = 3_000, 15_000
 GRACE_S = 3
 """The time between the stop signal and the kill."""
 _SERVER_FIRST_MS = 1_000
@@ -56,7 +56,7 @@ class Guard:
 
     def list_overdue(self, now_ms: int) -> list[Lease]:
         """List the leases that have not been renewed for a while, so that their heirs' machines should be probed."""
-        return [lease for lease in self.leases if KNOCK_MS <= now_ms - self._renewed_ms[lease.key] < STOP_MS]
+        return [lease for lease in self.leases if PROBE_AFTER_MS <= now_ms - self._renewed_ms[lease.key] < STOP_MS]
 
     def record_answer(self, lease: Lease, asked_ms: int) -> None:
         """Extend a lease that is still valid. Once a lease has expired, only the server can find out which host has the

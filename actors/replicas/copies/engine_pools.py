@@ -236,14 +236,14 @@ class EnginePools:
                 self._renew_leases(local, order, now_ms)
                 self._close_fence(local, order, now_ms)
                 silence_ms = max(silence_ms, local.leases.silence_ms(now_ms))
-            elif order.role != "retired" and local.promise.silence_ms(now_ms) >= leases.KNOCK_MS:
+            elif order.role != "retired" and local.promise.silence_ms(now_ms) >= leases.PROBE_AFTER_MS:
                 self._knock_at(order.source)
                 silence_ms = max(silence_ms, local.promise.silence_ms(now_ms))
         self._ticked_ms = now_ms if ordered else None
         if ordered:
             self._tell_fence()
             self._report_pools()
-            context.after_aligned(ALERT_S if silence_ms >= leases.KNOCK_MS else leases.RENEW_MS / 1_000, _Tick())
+            context.after_aligned(ALERT_S if silence_ms >= leases.PROBE_AFTER_MS else leases.RENEW_MS / 1_000, _Tick())
 
     def _notice_stall(self, now_ms: int) -> None:
         """Detect whether this server was frozen. A freeze is treated like a stop, so the server continues as if it had
@@ -280,7 +280,7 @@ class EnginePools:
                 is_shutting_down=self._shutdown is not None,
             )
             context.send(f"{engine_actor('container')}@{host}", request)
-        for host in local.leases.list_silent(now_ms, leases.KNOCK_MS):
+        for host in local.leases.list_silent(now_ms, leases.PROBE_AFTER_MS):
             if host in order.heirs:
                 self._knock_at(host)
 

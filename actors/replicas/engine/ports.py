@@ -85,7 +85,7 @@ class EnginePorts:
         is_complete = bool(self._table.here) and not unknown
         assigned = self._table.newest_assignments().values()
         withheld = tuple([(node.cluster, *port) for node in assigned for port in node.withheld_ports])
-        ref = self._serving.tell(ports, ranks, is_complete, withheld)
+        ref = self._serving.next_message_number(ports, ranks, is_complete, withheld)
         if ref is not None:
             message = ServePorts(
                 reply_to=context.name, ref=ref, ports=ports, is_complete=is_complete, ranks=ranks, withheld=withheld

@@ -129,7 +129,7 @@ class Forecast:
         waiting = [
             service
             for service in table.unsettled()
-            if state.is_held(service.name) or state.waits_to_start(service.name)
+            if state.has_waiting_version(service.name) or state.waits_to_start(service.name)
         ]
         needed = [other for service in waiting for other in list_with_dependencies(table, service)]
         jobs = [job.name for service in needed for job in list_jobs(service, table)]

@@ -26,13 +26,22 @@ from ..tables.pre_start import find_owner, steps_of, stops_for_steps
 from ..tables.services import Service
 from .needs import list_needs
 from .runs import list_awaited_runs
-from .waits import BACKUPS, IMAGE_CHECK, Met, Wait, await_condition, find_admitted, is_admitted, take_first_stage
+from .waits import (
+    BACKUPS,
+    IMAGE_CHECK,
+    Met,
+    Prerequisite,
+    await_condition,
+    find_admitted,
+    is_admitted,
+    take_first_stage,
+)
 
 
-def waits_for(tables: ClusterTables, service: Service, met: Met | None = None) -> Iterator[Wait]:
+def waits_for(tables: ClusterTables, service: Service, met: Met | None = None) -> Iterator[Prerequisite]:
     """Yield what the wanted version of a service waits for. A job asks again before each attempt."""
     if service.awaits_backup:
-        return iter([Wait(BACKUPS, service.name if tables.releases.lacks_backup(service) else "")])
+        return iter([Prerequisite(BACKUPS, service.name if tables.releases.lacks_backup(service) else "")])
     if service.admitted is None and (jobs := jobs_under_way(service, tables.services)):
         return (await_condition(tables, job, "completed") for job in jobs)  # Older hosts would start the old version.
     is_due = runs_once(service) and not (service.placed or service.done)
@@ -49,43 +58,43 @@ def as_admitted(tables: ClusterTables, service: Service, met: Met | None = None)
     return replace(service, admitted=service.next_template)
 
 
-def _list_own_holds(service: Service) -> Iterator[Wait]:
+def _list_own_holds(service: Service) -> Iterator[Prerequisite]:
     if service.departure is not None:
-        yield Wait("its removal")
+        yield Prerequisite("its removal")
     elif service.withdrawn_for:
-        yield Wait(f"the next deployment, because {service.withdrawn_for} was rolled back", service.name)
+        yield Prerequisite(f"the next deployment, because {service.withdrawn_for} was rolled back", service.name)
     elif service.awaits_admission and service.update is not None and service.update.state.endswith("paused"):
-        yield Wait("its update to be resumed", service.name)
+        yield Prerequisite("its update to be resumed", service.name)
 
 
-def _list_rivals(tables: ClusterTables, service: Service) -> Iterator[Wait]:
+def _list_rivals(tables: ClusterTables, service: Service) -> Iterator[Prerequisite]:
     owner = find_owner(service, tables.services)
     if owner is not None:
         yield from take_first_stage(_list_owner_changes(tables, owner), _list_owner_replicas(tables, owner))
     services = tables.services
-    for leaver in (*services.departing(), *[services.all[number] for number in services.leaving()]):
+    for leaver in (*services.leavers(), *[services.all[number] for number in services.removed_numbers()]):
         if leaver.departure is None or service.name not in leaver.departure.stays_for:
             continue
         if not leaver.is_removed or tables.tasks.of_service(leaver.number).on(tables.nodes.ready):
-            yield Wait(f"{leaver.name} to be stopped")
+            yield Prerequisite(f"{leaver.name} to be stopped")
 
 
-def _list_owner_changes(tables: ClusterTables, owner: Service) -> Iterator[Wait]:
+def _list_owner_changes(tables: ClusterTables, owner: Service) -> Iterator[Prerequisite]:
     """Yield what would make the steps of a service run twice, or too early."""
     members = (owner, *steps_of(owner, tables.services))
     if any(member.awaits_backup for member in members):
-        yield Wait(BACKUPS)
+        yield Prerequisite(BACKUPS)
     elif any(member.is_looking for member in members):
-        yield Wait(IMAGE_CHECK)
+        yield Prerequisite(IMAGE_CHECK)
     elif stops_for_steps(owner, tables.services):
         yield from list_awaited_runs(tables, owner)
 
 
-def _list_owner_replicas(tables: ClusterTables, owner: Service) -> Iterator[Wait]:
+def _list_owner_replicas(tables: ClusterTables, owner: Service) -> Iterator[Prerequisite]:
     if not stops_for_steps(owner, tables.services):
         return
     if not _gives_way(tables, owner) or tables.tasks.of_service(owner.number).on(tables.nodes.ready):
-        yield Wait(f"{owner.name} to be stopped")
+        yield Prerequisite(f"{owner.name} to be stopped")
 
 
 def _gives_way(tables: ClusterTables, owner: Service) -> bool:

@@ -10,17 +10,17 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, depends_on
 from ..tables.tasks import NO_TASKS
 from ..tables.versions import only_restarts
-from .waits import Wait, find_admitted, is_admitted
+from .waits import Prerequisite, find_admitted, is_admitted
 
 
-def list_awaited_runs(tables: ClusterTables, service: Service) -> Iterator[Wait]:
+def list_awaited_runs(tables: ClusterTables, service: Service) -> Iterator[Prerequisite]:
     for job in tables.services.placed_jobs():
         if job is service:
             runs = select_outdated_runs(tables, job)
         else:
             runs = select_runs(tables, job) if _would_disturb(tables, service, job) else NO_TASKS
         if runs:
-            yield Wait(describe_run(job.name, "restart" if job.departure is None else "remove"))
+            yield Prerequisite(describe_run(job.name, "restart" if job.departure is None else "remove"))
 
 
 def is_awaited_run(tables: ClusterTables, job: Service) -> bool:

@@ -15,14 +15,14 @@ from ..values.task_states import TaskState
 from .gate import is_in_way_of_step, waits_for
 from .halts import Halt, find_halt
 from .needs import is_forgiven, search_halt
-from .waits import Met, Wait, await_condition, is_admitted, take_first_stage
+from .waits import Met, Prerequisite, await_condition, is_admitted, take_first_stage
 
 
-def waits_to_start(tables: ClusterTables, service: Service, met: Met | None = None) -> Iterator[Wait]:
+def waits_to_start(tables: ClusterTables, service: Service, met: Met | None = None) -> Iterator[Prerequisite]:
     """Yield what additional replicas wait for, whether they would have the admitted or the wanted version."""
     if service.spec.is_job and service.departure is not None:
-        return iter([Wait("its removal")])  # It only finishes the runs that have begun.
-    has_older = tables.version_to_start(service) not in (None, service.next_template)
+        return iter([Prerequisite("its removal")])  # It only finishes the runs that have begun.
+    has_older = tables.template_number_to_start(service) not in (None, service.next_template)
     if not has_older or _had_ended(service):
         return take_first_stage(waits_for(tables, service, met), _list_start_order(tables, service))
     if is_in_way_of_step(tables, service):
@@ -59,7 +59,7 @@ def find_start_cause(tables: ClusterTables, service: Service) -> Halt | None:
     return None if service.admitted else find_cause(tables, service)
 
 
-def _list_start_order(tables: ClusterTables, service: Service) -> Iterator[Wait]:
+def _list_start_order(tables: ClusterTables, service: Service) -> Iterator[Prerequisite]:
     """Yield what a version that may run still waits for: its dependencies if it has been stopped, and jobs that run
     again because their data has gone back in time."""
     if not service.spec.depends_on:
@@ -106,7 +106,7 @@ def _is_starting(tables: ClusterTables, name: str, condition: str) -> bool:
     return search_halt(tables, [await_condition(tables, name, condition)], forgives=False) is None
 
 
-def _starts_despite(tables: ClusterTables, service: Service, wait: Wait) -> bool:
+def _starts_despite(tables: ClusterTables, service: Service, wait: Prerequisite) -> bool:
     """Check whether a service starts although the job that it waits for has failed. If it was stopped before the
     release, that may have been for this migration, so it stays down until the user starts it."""
     update = service.update

@@ -18,7 +18,7 @@ Met = dict[tuple[str, str, bool], bool]
 """Caches which conditions are met within one state, because hundreds of services can depend on the same ones."""
 
 
-class Wait(NamedTuple):
+class Prerequisite(NamedTuple):
     """Something to wait for, in words that follow "waiting for". If that is the condition of a dependency, `service`
     and `condition` name it."""
 
@@ -27,17 +27,17 @@ class Wait(NamedTuple):
     condition: str = ""
 
 
-def await_condition(tables: ClusterTables, name: str, condition: str) -> Wait:
-    return Wait(describe_condition(name, condition, tables), name, condition)
+def await_condition(tables: ClusterTables, name: str, condition: str) -> Prerequisite:
+    return Prerequisite(describe_condition(name, condition, tables), name, condition)
 
 
-def describe_waits(waits: Iterable[Wait], most: int | None = None) -> tuple[str, ...]:
+def describe_waits(waits: Iterable[Prerequisite], most: int | None = None) -> tuple[str, ...]:
     """Return the words of these waits, each once. Beyond `most`, they are summed up as "others"."""
     texts = tuple(dict.fromkeys([wait.text for wait in islice(waits, None if most is None else most + 1)]))
     return texts if most is None or len(texts) <= most else (*texts[:most], "others")
 
 
-def take_first_stage(*stages: Iterator[Wait]) -> Iterator[Wait]:
+def take_first_stage(*stages: Iterator[Prerequisite]) -> Iterator[Prerequisite]:
     """Yield the waits of the first stage that has any."""
     for stage in stages:
         if first := next(stage, None):

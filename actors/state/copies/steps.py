@@ -139,7 +139,7 @@ def use_volume_or_copy(tables: ClusterTables, change: Change, command: UseVolume
         return replace(outcome, duplicate=False, services=True)
     if pool.is_restoring:
         for volume in pool.volumes:
-            volumes.moving.check_rests(volume)
+            volumes.moving.check_volume_is_idle(volume)
     if not nodes.is_reachable(engine):
         raise Refused("unreachable", f"{node} is down; choose another node")
     store_pool(tables, change, replace(pool, successor=engine, is_chosen=True))

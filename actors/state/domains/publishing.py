@@ -16,8 +16,8 @@ _ANY_ADDRESS = ("0.0.0.0", "::")
 def check_ports(tables: ClusterTables, specs: Mapping[str, ServiceSpec], leaving: Collection[str] = ()) -> None:
     """Raises Refused if services would publish ports of other services, or have their domains. `leaving` are services
     that are removed in the same command."""
-    if departing := tables.services.departing():
-        leaving = [*leaving, *_list_rivals(tables, specs, departing)]
+    if leavers := tables.services.leavers():
+        leaving = [*leaving, *_list_rivals(tables, specs, leavers)]
     _check_domains(tables, specs, leaving)
     if not any(spec.ports for spec in specs.values()):
         return
@@ -35,10 +35,10 @@ def check_ports(tables: ClusterTables, specs: Mapping[str, ServiceSpec], leaving
         _take(taken, name, spec)
 
 
-def _list_rivals(tables: ClusterTables, specs: Mapping[str, ServiceSpec], departing: list[Service]) -> list[str]:
+def _list_rivals(tables: ClusterTables, specs: Mapping[str, ServiceSpec], leavers: list[Service]) -> list[str]:
     """List the services that may have the same ports and domains as these, because one side is leaving its stack."""
     rivals = []
-    for leaver in departing:
+    for leaver in leavers:
         names = [service.name for service in tables.services.of_stack(leaver.stack)]
         if [*specs] == [leaver.name] and specs[leaver.name].ports == leaver.spec.ports:
             rivals += names

@@ -81,7 +81,7 @@ def move_nodes(tables: ClusterTables, change: Change, command: c.MoveNodes) -> O
     if len(with_port) > len(dict.fromkeys(with_port)):
         raise Refused("address-taken", "two nodes would have the same address; choose another port")
     nodes.move(moved)
-    tables.suspect(tables.services.all)  # Constraints may name addresses.
+    tables.mark_for_recount(tables.services.all)  # Constraints may name addresses.
     for name, (host, port) in moved.items():
         change.emit("node-moved", name=name, host=host, port=port)
     return Outcome(nodes=True)

@@ -38,7 +38,7 @@ def _find_recorded_delay(service: Service, tables: ClusterTables) -> Delay:
     conditions = () if service.has_begun else service.spec.depends_on.items()
     unmet = [(name, how) for name, how in conditions if not is_met(tables.services.find(name), how, tables)]
     others = tuple([describe_condition(name, condition, tables) for name, condition in unmet])
-    if not others and tables.version_to_start(service) is None:
+    if not others and tables.template_number_to_start(service) is None:
         others = ("its update",)
     held_back = find_hold(service, tables, others, None, is_recorded=True)
     return why_pending(service, tables, held_back, is_recorded=True)

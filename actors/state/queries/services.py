@@ -244,7 +244,7 @@ class ServiceQueries:
         found = self._tables.services.find(service)
         return () if found is None else describe_waits(starts.waits_to_start(self._tables, found))
 
-    def is_held(self, service: str, met: Met | None = None) -> bool:
+    def has_waiting_version(self, service: str, met: Met | None = None) -> bool:
         """Whether the wanted version of a service waits for anything. `met` is as in `can_start`."""
         found = self._tables.services.find(service)
         return found is not None and any(gate.waits_for(self._tables, found, met))
@@ -264,7 +264,7 @@ class ServiceQueries:
     def template_to_admit(self, service: str, met: Met) -> int:
         """The wanted template of a service, if the next plan admits it. Otherwise 0."""
         found = self._tables.services.find(service)
-        if found is None or not found.awaits_admission or self.is_held(service, met):
+        if found is None or not found.awaits_admission or self.has_waiting_version(service, met):
             return 0
         return found.next_template
 
@@ -290,7 +290,7 @@ class ServiceQueries:
             return True
         if waits_for_newer_image(found) or any(starts.waits_to_start(tables, found, met)):
             return False
-        return tables.version_to_start(gate.as_admitted(tables, found, met)) is not None
+        return tables.template_number_to_start(gate.as_admitted(tables, found, met)) is not None
 
     def needs(self, number: int) -> Needs:
         return self._tables.needs.all[number]
@@ -323,7 +323,7 @@ class ServiceQueries:
         tables, found = self._tables, self._tables.services.find(service)
         if found is None:
             return None
-        version = tables.version_to_start(gate.as_admitted(tables, found))
+        version = tables.template_number_to_start(gate.as_admitted(tables, found))
         if version is None and found.awaits_admission:
             version = found.next_template
         if version is None:

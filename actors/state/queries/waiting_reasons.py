@@ -57,7 +57,7 @@ def why_held_back(service: Service, tables: ClusterTables, now_ms: int | None = 
     """What the replicas wait for if it is not room on a node: another service, their data, or their restart."""
     others = describe_waits(waits_to_start(tables, service), MOST_NAMED)
     service = as_admitted(tables, service)
-    if not others and tables.version_to_start(service) is None:
+    if not others and tables.template_number_to_start(service) is None:
         others = ("its update, which changes its volumes",)
     return find_hold(service, tables, others, now_ms, is_recorded=False)
 

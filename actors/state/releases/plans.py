@@ -239,7 +239,7 @@ def plan_return(tables: ClusterTables, removed: RemovedService) -> Rollback:
 def _list_others(tables: ClusterTables, stack: str, concerned: Collection[str]) -> tuple[str, ...]:
     """List the services that the rollback of one service leaves alone. This includes the leaving services, which the
     restored version may need."""
-    leaving = [service for service in tables.services.departing() if service.stack == stack]
+    leaving = [service for service in tables.services.leavers() if service.stack == stack]
     services = *list_services(tables, stack), *leaving
     return tuple([service.name for service in services if service.name not in concerned])
 

@@ -108,7 +108,7 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *
     service.cron = msgspec.structs.replace(
         cron, run_ms=run_ms, started_ms=tables.clock_ms, runs=cron.runs + 1, blocked=0
     )
-    tables.suspect((service.number,))
+    tables.mark_for_recount((service.number,))
     tables.services.settle(service)
     change.emit("cron-run", service=service.name, due_ms=run_ms, replicas=spec.replicas)
 

@@ -113,7 +113,7 @@ def replace_image(tables: ClusterTables, change: Change, service: Service, image
     else:
         updates.renew(service, change, tables, image)
     change.emit("image-pinned", service=service.name, version=service.version, image=image)
-    tables.suspect((service.number,))
+    tables.mark_for_recount((service.number,))
     tables.services.settle(service)
     renew_together(tables, change, [service])
 

@@ -43,4 +43,4 @@ def end_overdue(tables: ClusterTables, change: Change) -> None:
         service.history = exit_history.added(service.history, late, TaskState.FAILED, tables.clock_ms)
         service.set_restarts(restarts.given_up(service.restarts, late.slots, tables.clock_ms))
         tables.release(change, late, "tasks-stopped", why=why)
-        tables.suspect((service.number,))
+        tables.mark_for_recount((service.number,))

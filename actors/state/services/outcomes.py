@@ -130,7 +130,7 @@ def _observe_progress(tables: ClusterTables, service: Service) -> Progress:
         return "worked"
     if service.history:
         return "worked" if served.has_served(tables, service) else "failed"
-    return "pending" if served.is_held_back(tables, service) else "starting"
+    return "pending" if served.awaits_first_start(tables, service) else "starting"
 
 
 def _observe_runs(tables: ClusterTables, service: Service, runs: Runs, now_ms: int) -> Runs:

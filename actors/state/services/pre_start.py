@@ -52,7 +52,7 @@ def _has_current_replicas(tables: ClusterTables, service: Service) -> bool:
 def _renew(tables: ClusterTables, change: Change, service: Service) -> None:
     updates.renew(service, change, tables)
     service.date(change.at_ms, change.author)
-    tables.suspect((service.number,))
+    tables.mark_for_recount((service.number,))
     tables.services.settle(service)
 
 

@@ -46,7 +46,7 @@ def find_running_user(tables: ClusterTables, server: Service) -> Service | None:
 
 def list_leaving_jobs(tables: ClusterTables, stack: str) -> list[Service]:
     """List the jobs that have left the file of a stack, and are only there to finish."""
-    return [job for job in tables.services.departing() if job.stack == stack and select_runs(tables, job)]
+    return [job for job in tables.services.leavers() if job.stack == stack and select_runs(tables, job)]
 
 
 def runs_once(service: Service) -> bool:

@@ -25,10 +25,10 @@ def has_served(tables: ClusterTables, service: Service) -> bool:
         return is_completed(service) or not service.spec.replicas
     if service.update is not None:
         return False
-    return is_up(tables, service) or not (service.history or is_held_back(tables, service))
+    return is_up(tables, service) or not (service.history or awaits_first_start(tables, service))
 
 
-def is_held_back(tables: ClusterTables, service: Service) -> bool:
+def awaits_first_start(tables: ClusterTables, service: Service) -> bool:
     """Check whether a service has not started yet because it waits for a job, or for a service that has failed."""
     if service.has_begun or not service.spec.replicas:
         return False

@@ -12,7 +12,7 @@ from ..tables.versions import only_restarts
 from ..values.changes import Change
 from ..values.records import Refused
 from .like_compose import number_replica, set_stopped
-from .order.older_order import is_held_by_job
+from .order.older_order import runs_older_version_for_job
 from .running_jobs import find_running_user
 
 
@@ -22,10 +22,10 @@ def restart_replica(tables: ClusterTables, change: Change, service: Service, num
     _restart_slots(tables, change, service, [_find_slot(tables, service, number)])
 
 
-def is_held(tables: ClusterTables, service: Service) -> bool:
+def runs_older_version(tables: ClusterTables, service: Service) -> bool:
     """Check whether the admitted version runs while a newer one waits. Another update would restart nothing."""
     if service.admitted is None:
-        return is_held_by_job(tables, service)
+        return runs_older_version_for_job(tables, service)
     if not service.awaits_admission or service.awaits_backup or service.spec.standbys:
         return False
     if only_restarts(service, service.admitted) and not steps_of(service, tables.services):
@@ -46,7 +46,7 @@ def _restart_slots(tables: ClusterTables, change: Change, service: Service, slot
     service.set_restarts(restarts.interrupted(service.restarts, slots, tables.clock_ms))
     for slot in slots:
         set_stopped(tables, change, service, slot, is_stopped=False)
-    tables.suspect((service.number,))
+    tables.mark_for_recount((service.number,))
     tables.services.settle(service)
 
 
@@ -61,7 +61,7 @@ def _check_service(tables: ClusterTables, service: Service) -> None:
     if service.admitted is not None and (job := find_running_user(tables, service)):
         advice = f"wait for its end, or end it with `raftyard stop {job.name}`"
         raise Refused("invalid", f"{name} may be in use by the running job {job.name}; {advice}")
-    if service.update is not None and service.update.is_active and not is_held(tables, service):
+    if service.update is not None and service.update.is_active and not runs_older_version(tables, service):
         raise Refused("invalid", f"{name} is being updated, which replaces its replicas; wait until that has ended")
 
 

@@ -67,7 +67,7 @@ def _check_database(tables: ClusterTables, stack: str, name: str, spec: ServiceS
         why = f"{name} and its standbys need {MEMBERS} hosts, but can run on {hosts}"
         raise Refused("invalid", f"{why}; add hosts, relax its constraints, or remove `standbys`")
     for volume in volumes_of(spec, Owner(name, stack)):
-        tables.volumes.moving.check_rests(volume)
+        tables.volumes.moving.check_volume_is_idle(volume)
 
 
 def _check_edition(tables: ClusterTables, stack: str, name: str, spec: ServiceSpec) -> None:

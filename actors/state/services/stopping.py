@@ -55,7 +55,7 @@ def start_on_request(tables: ClusterTables, change: Change, service: Service) ->
     if service.has_begun or not may_skip:
         return is_started
     service.skips_jobs = True
-    tables.suspect((service.number,))
+    tables.mark_for_recount((service.number,))
     return True
 
 
@@ -70,7 +70,7 @@ def check_may_start(service: Service) -> None:
 def list_kept_stops(tables: ClusterTables, specs: Mapping[str, ServiceSpec]) -> tuple[str, ...]:
     """Select the services that the user has stopped. A service that a release has stopped starts again."""
     displaced: list[str] = []
-    for leaver in tables.services.departing():
+    for leaver in tables.services.leavers():
         assert leaver.departure is not None
         displaced += leaver.departure.displaced
     stopped = []
@@ -91,6 +91,6 @@ def _is_stopped(tables: ClusterTables, service: Service) -> bool:
 
 def _set_replicas(tables: ClusterTables, change: Change, service: Service, replicas: int) -> None:
     service.set_replicas(replicas)
-    tables.suspect((service.number,))
+    tables.mark_for_recount((service.number,))
     tables.services.settle(service)
     change.emit("service-set", service=service.name, replicas=replicas, version=service.version)

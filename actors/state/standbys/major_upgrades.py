@@ -76,7 +76,7 @@ def _resting_database(tables: ClusterTables, name: str) -> tuple[Service, Databa
         if name in (upgrade.service, upgrade.successor):
             cancel = f"raftyard service upgrade {upgrade.service} --cancel"
             raise Refused("invalid", f"{upgrade.service} is being upgraded; wait for that, or run `{cancel}`")
-    tables.volumes.moving.check_rests(database.volume)
+    tables.volumes.moving.check_volume_is_idle(database.volume)
     return service, database
 
 
@@ -221,7 +221,7 @@ def revert_upgrade(tables: ClusterTables, change: Change, command: c.RevertUpgra
 
 def _check_old_data(tables: ClusterTables, volume: str) -> None:
     volumes = tables.volumes
-    volumes.moving.check_rests(volume)
+    volumes.moving.check_volume_is_idle(volume)
     for user in [service.name for service in tables.services if volume in service.volumes]:
         raise Refused("in-use", f"{user} uses {volume}; remove that service first")
     copies = [engine for engine in volumes.copies(volume) if volume in volumes.found.get(engine, ())]

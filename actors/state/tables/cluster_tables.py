@@ -50,7 +50,7 @@ from .volumes import VolumeTable
 class ClusterTables:
     """The tables of a cluster, which are changed together to stay consistent (`invariants.py`).
 
-    A command ends with `look_over`, which counts misplaced replicas and the nodes of global services again if they
+    A command ends with `update_counts`, which counts misplaced replicas and the nodes of global services again if they
     may have changed.
     """
 
@@ -113,7 +113,7 @@ class ClusterTables:
         self.running: dict[int, int] = {}
         """The number of placed tasks that are running, by service number. It is cached so that listing services does
         not count them again."""
-        self._suspects: dict[int, None] = {}
+        self._to_recount: dict[int, None] = {}
 
     def follow_rules(self, rules: int) -> None:
         """Apply all later commands by these rules, unless newer ones are in effect."""
@@ -154,13 +154,13 @@ class ClusterTables:
         self.count(replicas, -1)
         self.nodes.set(record)
         self.count(replicas, +1)
-        suspects = replicas.service_numbers()
+        to_recount = replicas.service_numbers()
         if record == msgspec.structs.replace(before, status=record.status) and record.availability == "active":
             # Whether a node responds does not affect where replicas are allowed. Only misplaced ones have to be
             # counted again.
-            suspects = [number for number in suspects if not self._suits(number, record.number)]
-        self.suspect(suspects)
-        self.suspect(self.services.everywhere())
+            to_recount = [number for number in to_recount if not self._suits(number, record.number)]
+        self.mark_for_recount(to_recount)
+        self.mark_for_recount(self.services.everywhere())
         return len(replicas)
 
     def _suits(self, service: int, node: int) -> bool:
@@ -177,7 +177,7 @@ class ClusterTables:
 
     def add_node(self, record: NodeRecord, index: int) -> None:
         self.nodes.add(record, index)
-        self.suspect(self.services.everywhere())
+        self.mark_for_recount(self.services.everywhere())
 
     def remove_node(self, change: Change, number: int) -> int:
         """Remove a node with everything on it, and return the number of its replicas."""
@@ -187,7 +187,7 @@ class ClusterTables:
         self.nodes.remove(number)
         self.volumes.on_node_removed(number)
         self.notices.pop(number, None)
-        self.suspect(self.services.everywhere())
+        self.mark_for_recount(self.services.everywhere())
         return replicas
 
     def nodes_restarted(self, numbers: list[int]) -> None:
@@ -238,7 +238,7 @@ class ClusterTables:
         self.release(change, replicas, "tasks-stopped")
         return len(replicas)
 
-    def version_to_start(self, service: Service) -> int | None:
+    def template_number_to_start(self, service: Service) -> int | None:
         """Return the template for additional tasks, or None if they have to wait. While an update is held or paused,
         this is the version that ran. Tasks also wait if that version has different volumes from those by which they
         would be placed."""
@@ -252,7 +252,7 @@ class ClusterTables:
         elif service.update is None or service.admitted is not None:
             return None if is_waiting else service.template
         else:
-            version = self._version_to_start(service)
+            version = self._choose_template_by_older_rules(service)
         if version == service.template:
             return version
         if version is not None and service.changes_standbys_since(version):
@@ -262,7 +262,7 @@ class ClusterTables:
         placed = version_that_ran.as_placed(self, service)
         return version if volume_places.volumes_at(service, version) == placed.volumes else None
 
-    def _version_to_start(self, service: Service) -> int | None:
+    def _choose_template_by_older_rules(self, service: Service) -> int | None:
         """Choose the template for jobs and for updates that proceed, before `Rules.VERSIONS_ARE_ADMITTED`."""
         # Replicas are placed by the needs of the current version, so these must be the same.
         previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
@@ -285,26 +285,26 @@ class ClusterTables:
         if (now.usage, now.demand) != (before.usage, before.demand):
             change.touch(self.replicas_of(service).node_numbers())
 
-    def suspect(self, numbers: Iterable[int]) -> None:
+    def mark_for_recount(self, numbers: Iterable[int]) -> None:
         """Mark services for a recount, because their replicas may be misplaced, or global ones may now belong on other
         nodes."""
-        self._suspects.update(dict.fromkeys(numbers))
+        self._to_recount.update(dict.fromkeys(numbers))
 
-    def look_over(self) -> None:
+    def update_counts(self) -> None:
         """Update the counts that may have changed, at the end of each command."""
         # Each part only runs if necessary, because most commands change none of this.
-        if self._suspects:
-            self._settle_suspects()
+        if self._to_recount:
+            self._recount_services()
         if self.preempted:
             self._forget_preempted()
-        if self.services.has_leaving():
-            for number in self.services.leaving():
+        if self.services.has_removed():
+            for number in self.services.removed_numbers():
                 if not self.tasks.of_service(number):
                     self.services.forget(number)
 
-    def _settle_suspects(self) -> None:
-        suspects, self._suspects = self._suspects, {}
-        for number in sorted(suspects):
+    def _recount_services(self) -> None:
+        to_recount, self._to_recount = self._to_recount, {}
+        for number in sorted(to_recount):
             service = self.services.all.get(number)
             if service is not None and not service.is_removed:
                 if service.spec.is_global and service.restarts:
@@ -377,7 +377,7 @@ class ClusterTables:
             service.lost += sign * (many - placed.get(number, 0))
             self.services.settle(service)
             if service.misplaced or service.spec.is_global or may_stay:
-                self._suspects[number] = None
+                self._to_recount[number] = None
 
     def count_running(self, replicas: Tasks, sign: int) -> None:
         """Add replicas on ready nodes to `running`, or remove them."""
@@ -394,8 +394,8 @@ class ClusterTables:
             service.placed = service.lost = 0
             self.services.settle(service)
         self.count(self.tasks.all().desired(), +1)
-        self.suspect(self.services.all)
-        self.look_over()
+        self.mark_for_recount(self.services.all)
+        self.update_counts()
 
     def shares(self, services: list[Service]) -> dict[str, int]:
         """The replicas of these services together, by the name of each ready node, in the order of joining."""

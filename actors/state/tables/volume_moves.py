@@ -88,8 +88,8 @@ class MovingVolumes:
         """The last move of a volume, if it is under way or has failed."""
         return next((move for move in reversed(self.moves.values()) if volume in move.volumes), None)
 
-    def check_rests(self, volume: str) -> None:
-        """Raises Refused if a volume is being moved."""
+    def check_volume_is_idle(self, volume: str) -> None:
+        """Raise Refused if a volume is being moved or restored."""
         move = self.move_of(volume)
         if move is not None and not move.problem:
             cancel = f"cancel that with `raftyard volume move {volume} --cancel`"

@@ -212,7 +212,7 @@ def places_changed(tables: ClusterTables, change: Change, *engines: str) -> None
     elsewhere, or have to wait."""
     tables.nodes.placement_version += 1
     tell_engines(tables, change, *engines)
-    tables.suspect([service.number for service in tables.services if service.volumes])
+    tables.mark_for_recount([service.number for service in tables.services if service.volumes])
 
 
 def store_pool(tables: ClusterTables, change: Change, pool: Pool) -> None:

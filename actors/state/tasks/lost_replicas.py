@@ -73,7 +73,7 @@ def _taking_part(tables: ClusterTables, part: ParsedPlan) -> Service | None:
     service = tables.services.find(part.service) if part.starts.size else None
     if service is None or service.spec.is_global or service.restarts or part.devices.size or service.volumes:
         return None
-    if tables.rules >= Rules.PAUSED_UPDATES_STOP and tables.version_to_start(service) != service.template:
+    if tables.rules >= Rules.PAUSED_UPDATES_STOP and tables.template_number_to_start(service) != service.template:
         return None
     if service.needs.gpus or service.spec.placement.max_replicas_per_node:
         return None

@@ -133,7 +133,7 @@ def _start(
     anew = fits & ~replaces & ~reopened
     fits &= replaces | reopened | (anew.cumsum() <= service.replicas - service.held - taken + more)
     fits &= replaces | ((fits & ~replaces).cumsum() <= at_a_time(service.spec, service.replicas) - taken + more)
-    version = tables.version_to_start(service)
+    version = tables.template_number_to_start(service)
     if version is None:
         return
     slots, nodes = slots[fits], nodes[fits]

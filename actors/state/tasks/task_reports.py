@@ -108,7 +108,7 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
         elif failures:
             older_order.withdraw_waiting_updates(tables, change, service)
         tables.tell_load(change, service, load)
-        tables.suspect((number,))
+        tables.mark_for_recount((number,))
 
 
 def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints) -> None:

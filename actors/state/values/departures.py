@@ -56,7 +56,7 @@ class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     held_until_ms: int = 0
     """The service is not removed before this time, because its successor may be failing its visitors."""
     handed_over_ms: int = 0
-    """When its successors last got its clients."""
+    """When its domains and ports were last handed over."""
     stays_for: tuple[str, ...] = ()
     """The services that wait for it to stop. A worker is removed just before the first of them starts. A service with
     `obstacles` stops once no job is running."""

@@ -14,7 +14,7 @@ from ..values.records import Outcome, Refused
 from ..values.releases import ReleaseBackup
 from ..values.volume_backups import IN_TRIAL
 from .backed_up import backed_up
-from .restores import check_rests, continue_restore, end_restore
+from .restores import check_no_backup_or_restore, continue_restore, end_restore
 
 
 def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) -> Outcome:
@@ -27,7 +27,7 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
     if tables.is_trial and command.kind == "backup":
         raise Refused("no-backups", IN_TRIAL)
     record = tables.backups.get(name) or BackupRecord(volume=name, handled_ms=command.handled_ms)
-    check_rests(record)
+    check_no_backup_or_restore(record)
     if record.to != known[name].to:
         record = msgspec.structs.replace(record, to=known[name].to, snapshots=None, problem="", check_problem="")
         if tables.rules >= Rules.CHECKS_ARE_REMEMBERED:
@@ -67,7 +67,7 @@ def _engine_with_data(tables: ClusterTables, name: str) -> str:
     if name in volumes.without_data:
         raise Refused("no-data", f"{name} has no data, and waits for `raftyard volume restore {name}`")
     if name in volumes.moving.held:
-        volumes.moving.check_rests(name)
+        volumes.moving.check_volume_is_idle(name)
     if not volumes.copies(name):
         raise Refused("no-data", f"{name} has no data yet")
     engines = volumes.engines_with(name)

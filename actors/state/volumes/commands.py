@@ -24,7 +24,7 @@ def use_volume(tables: ClusterTables, change: Change, command: UseVolume) -> Out
     is."""
     nodes, volumes, name = tables.nodes, tables.volumes, command.name
     engine, known = nodes.engine_of(nodes.known(command.node).number), volumes.places.get(name)
-    volumes.moving.check_rests(name)
+    volumes.moving.check_volume_is_idle(name)
     is_missing = name in volumes.without_data
     if not volumes.copies(name) and not is_missing:
         raise Refused("unknown-volume", f"there is no volume {name}")
@@ -64,7 +64,7 @@ def forget_volume(tables: ClusterTables, change: Change, command: ForgetVolume) 
     its data, unless the user accepts that loss."""
     nodes, volumes, name = tables.nodes, tables.volumes, command.name
     engine = nodes.engine_of(nodes.known(command.node).number)
-    volumes.moving.check_rests(name)
+    volumes.moving.check_volume_is_idle(name)
     leftover = volumes.moving.leftovers.get((engine, name))
     if engine not in volumes.copies(name) and leftover is None:
         raise Refused("unknown-volume", f"{command.node} has no volume {name}")

@@ -48,7 +48,7 @@ def planned_move(
     """The move of this volume to the engine of this node. Raises Refused if it is impossible. `together`: the volumes
     that are connected with it, if they are known."""
     nodes, volume_table, target = tables.nodes, tables.volumes, tables.nodes.engine_of(node.number)
-    volume_table.moving.check_rests(name)
+    volume_table.moving.check_volume_is_idle(name)
     if not volume_table.copies(name):
         raise Refused("unknown-volume", f"there is no volume {name}")
     volumes = together or connected(tables, name)
@@ -80,7 +80,7 @@ def _check_volume(tables: ClusterTables, volume: str, target: str, node: str) ->
     if len(volumes.engines_with(volume)) != 1:
         choose = f"choose one with `raftyard volume use {volume} NODE`"
         raise Refused("undecided", f"{volume} has different data {volumes.where(volume)}; {choose}")
-    volumes.moving.check_rests(volume)
+    volumes.moving.check_volume_is_idle(volume)
     volumes.moving.check_deleted(target, volume, node)
     has_other = volumes.moving.has_leftover(target, volume) or target in volumes.copies(volume)
     if has_other and volumes.engines_with(volume) != (target,):

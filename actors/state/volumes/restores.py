@@ -54,9 +54,9 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
         raise Refused("no-backups", f"no service has the backup settings of {name}; deploy its stack with them first")
     ends_backup = tables.rules >= Rules.BACKUPS_HAVE_STEPS and record.job is not None and record.job.kind == "backup"
     if record.job is not None and nodes.is_reachable(record.job.engine) and not ends_backup:
-        check_rests(record)
+        check_no_backup_or_restore(record)
     if record.job is None or not record.job.holds_replicas:
-        volumes.moving.check_rests(name)
+        volumes.moving.check_volume_is_idle(name)
     node = command.node or _node_with_data(tables, name)
     engine = nodes.engine_of(nodes.known(node).number)
     if not nodes.is_reachable(engine):
@@ -115,7 +115,7 @@ def continue_restore(
     return end_restore(tables, change, record, job, msgspec.structs.replace(command, problem=problem))
 
 
-def check_rests(record: BackupRecord) -> None:
+def check_no_backup_or_restore(record: BackupRecord) -> None:
     """Raise Refused if a backup or restore is under way. Jobs that nobody has asked for can be abandoned instead."""
     if record.job is not None and record.job.kind in ("backup", "restore") and not record.job.follows_restore:
         what = f"a {record.job.kind} of {record.volume} is under way"

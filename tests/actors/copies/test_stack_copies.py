@@ -226,7 +226,7 @@ def test_drains_and_moves_lose_nothing_and_leave_nothing():
         assert not shop.engine(first).volumes.named and not shop.engine(second).volumes.named
 
 
-def test_the_line_gathers_existing_data_and_its_removal_leaves_ordinary_volumes():
+def test_enabling_copies_moves_volumes_to_one_host_and_disabling_them_leaves_ordinary_volumes():
     with copied_shop(copies=1) as shop:
         assert not any(map(shop.is_running, shop.sim.names())), "the volumes are on different hosts"
 

@@ -34,7 +34,7 @@ def test_a_scenario_says_what_the_calendar_says():
     assert due == epoch_ns_of("2026-03-29T01:00Z") // 1_000_000
 
 
-def test_a_moment_is_one_of_the_calendar():
+def test_wall_clock_must_be_an_iso_timestamp():
     assert epoch_ns_of(ClusterShape().wall_clock) == EPOCH_NS
     assert epoch_ns_of("2026-01-01T00:00:07Z") == EPOCH_NS + 7_000_000_000
     with pytest.raises(WrongScenario) as caught:

@@ -55,7 +55,7 @@ class Ranked(Storm):
 def awaited_jobs_succeed(storm):
     """Whether any replica has ended."""
     state, outcomes = storm.state, []
-    waiting = [one for one in state.services() if state.waits_to_start(one.name) or state.is_held(one.name)]
+    waiting = [one for one in state.services() if state.waits_to_start(one.name) or state.has_waiting_version(one.name)]
     table = state.service_table()
     needed = [other for one in waiting for other in list_with_dependencies(table, table.known(one.name))]
     jobs = {job for one in needed for job, condition in one.spec.depends_on.items() if condition == "completed"}

@@ -71,7 +71,7 @@ def withdraw_waiting_updates(tables: ClusterTables, change: Change, job: Service
         is_untried = is_unproven(service) and served.has_way_back(service)
         if is_waiting and is_untried and not tables.replicas_of(service).of_version(service.template):
             updates.roll_back(service, change, tables.clock_ms, keeps_count=True)
-            tables.suspect((service.number,))
+            tables.mark_for_recount((service.number,))
             tables.services.settle(service)
 
 
@@ -83,7 +83,7 @@ def may_skip_jobs(tables: ClusterTables, service: Service) -> bool:
     return not steps_of(service, tables.services) and find_failed_job(service, tables.services) is not None
 
 
-def is_held_by_job(tables: ClusterTables, service: Service) -> bool:
+def runs_older_version_for_job(tables: ClusterTables, service: Service) -> bool:
     """Check whether the previous version runs until a job has completed. Another update would restart nothing."""
     if service.spec.standbys or not jobs_under_way(service, tables.services):
         return False

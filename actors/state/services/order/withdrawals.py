@@ -49,7 +49,7 @@ def _return_to_admitted(tables: ClusterTables, change: Change, service: Service,
     if (service.spec.mode == "replicated-job" or is_task) and not tables.replicas_of(service):
         # That version has completed, and may be a migration, which must not run again unasked.
         service.set_restarts(restarts.completed([*range(1, service.replicas + 1)], tables.clock_ms))
-    tables.suspect((service.number,))
+    tables.mark_for_recount((service.number,))
     tables.services.settle(service)
 
 

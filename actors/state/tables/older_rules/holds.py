@@ -17,7 +17,7 @@ def jobs_under_way(service: Service, services: ServiceTable) -> tuple[str, ...]:
         return ()
     jobs = [job.name for job in list_jobs(service, services) if not has_finished(job) or job.is_looking]
     # A job that is leaving is no longer among the dependencies, but may still be changing the data.
-    for job in services.departing():
+    for job in services.leavers():
         has_depended = any(spec.depends_on.get(job.name) == "completed" for _, spec in service.earlier)
         if job.spec.is_job and job.placed and has_depended:
             jobs.append(job.name)

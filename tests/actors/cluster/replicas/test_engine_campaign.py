@@ -208,11 +208,11 @@ def test_a_restarted_engine_waits_for_all_nodes_before_it_stops_what_the_proxy_m
     serving = ServingReplicas(0)
     key = ReplicaKey("home", "0", 1)
     seen = ObservedReplica(id="old", key=key, kind="container", state="running", digest="", ports=((80, 80),))
-    ref = serving.tell((), {}, is_complete=False)
+    ref = serving.next_message_number((), {}, is_complete=False)
     assert ref is not None
     serving.confirmed(ref, ())
     assert not any(serving.may_stop(seen, ns_from_s(now_s)) for now_s in (0, 11, 59))
-    ref = serving.tell((), {}, is_complete=True)
+    ref = serving.next_message_number((), {}, is_complete=True)
     assert ref is not None
     serving.confirmed(ref, ())
     assert serving.may_stop(seen, ns_from_s(59))
