@@ -26,9 +26,9 @@ PATHS = re.compile(r"`((?:actors|api|cli|tests|docs|examples|benchmarks|\.ci)/[\
 @pytest.mark.slow
 @pytest.mark.parametrize(("page", "block"), BLOCKS, ids=[f"{page.name}" for page, _ in BLOCKS])
 def test_python_in_the_documentation_runs(page: Path, block: str) -> None:
-    # A relative import shows a file of a package: it is compiled, not run. Neither is an application for FastAPI.
+    # A relative import shows a file of a package: it is compiled, not run. Neither is code for FastAPI or Django.
     code = compile(block, str(page), "exec")
-    if not re.search(r"^from (\.|fastapi )", block, re.MULTILINE):
+    if not re.search(r"^from (\.|fastapi |django\.)", block, re.MULTILINE):
         exec(code, {"__name__": "documentation"})
 
 

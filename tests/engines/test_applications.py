@@ -6,14 +6,15 @@ import json
 import re
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 from month.images import build_images
+from prepared_application import read_example
 from twin_project import PATIENCE_S, TwinProject, TwinServer, server as server
 from waiting import until
-from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.timeout(900)]
 
@@ -67,7 +68,36 @@ SECRET_KEY = "not-a-real-key"
 ROOT_URLCONF = "shop"
 MIDDLEWARE = ["django.middleware.security.SecurityMiddleware", "django.middleware.common.CommonMiddleware"]
 """
+PREPARED_VIEWS = """
+import os
+
+def describe_request(request):
+    return HttpResponse(f"{os.environ['GREETING']} {request.build_absolute_uri()} {request.headers['X-Forwarded-For']}")
+
+def export(request):
+    from .tasks import outlast_stop
+    outlast_stop.delay()
+    return HttpResponse(outlast_stop())
+
+urlpatterns += [path("", describe_request), path("export", export)]
+"""
+PREPARED_TASKS = """
+import os
+import time
+from celery import Celery
+
+app = Celery(broker="redis://redis")
+
+@app.task
+def outlast_stop():
+    print("export started", flush=True)
+    while not os.path.exists("/tmp/finish"):
+        time.sleep(0.1)
+    return "exported"
+"""
 DOCKERFILE = "FROM shop-base\nENV DJANGO_SETTINGS_MODULE=settings\nWORKDIR /app\nCOPY . .\n"
+CELERY_COMMAND = r"""RUN printf '#!/bin/sh\nexec python3 -m celery "$@"' >/usr/bin/celery && chmod +x /usr/bin/celery"""
+"""Debian has this command in a package that the image lacks."""
 
 
 @pytest.fixture
@@ -106,14 +136,9 @@ def test_up_and_its_plan_name_edited_settings_until_their_readers_restart(shop: 
     assert not list_notes(shop.run("raftyard up"))
 
 
-def read_from_manual(language: str) -> str:
-    section = (ROOT / "docs/domains.md").read_text().partition("### Prepare your application")[2]
-    return re.search(f"```{language}\n(.*?)```", section, re.DOTALL)[1]
-
-
-def visit(domain: str) -> str:
-    """Return the front page, followed by its status unless that is 200."""
-    command = ["curl", "-sk", "--noproxy", "*", "-m", "30", "-w", " %{http_code}", f"https://{domain}/"]
+def visit(domain: str, path: str = "/", *options: str) -> str:
+    """Return a page, followed by its status unless that is 200."""
+    command = ["curl", "-sk", "--noproxy", "*", "-m", "90", "-w", " %{http_code}", *options, f"https://{domain}{path}"]
     answer = subprocess.run([*command, "--resolve", f"{domain}:443:127.0.0.1"], capture_output=True, text=True).stdout
     print(domain, answer)  # pytest shows it if the test fails.
     return answer.removesuffix(" 200")
@@ -130,10 +155,10 @@ def test_django_and_nginx_are_deployed_edited_released_and_rolled_back(shop: Twi
         shop.run(note.split("`")[1] + " --wait")
 
     build_images("shop")
-    nginx = read_from_manual("nginx")
+    nginx = read_example("Behind your own nginx", "nginx")
     (shop.folder / "app").mkdir()
     shop.write(DOCKERFILE, "app/Dockerfile")
-    shop.write(read_from_manual("python") + SETTINGS, "app/settings.py")
+    shop.write(read_example("Trust the proxy headers", "python") + SETTINGS, "app/settings.py")
     shop.write(DJANGO.replace("RELEASE", "one"), "app/shop.py")
     shop.write(nginx, "nginx.conf")
     shop.write(SHOP)
@@ -170,3 +195,48 @@ def test_django_and_nginx_are_deployed_edited_released_and_rolled_back(shop: Twi
     assert re.search(r"nginx +updated: depends_on; it keeps its containers", output)
     follow_note(output)
     until(lambda: visit_both() == {"two"}, PATIENCE_S)
+
+
+@pytest.mark.release("twin")
+def test_the_complete_example_finishes_its_work_while_it_gets_new_variables(shop: TwinProject) -> None:
+    def wait_for_output(container: str, text: str) -> None:
+        until(lambda: text in shop.try_to(f"docker logs {container}"), PATIENCE_S)
+
+    build_images("shop")
+    (shop.folder / "shop").mkdir()
+    shop.write(DOCKERFILE + CELERY_COMMAND, "Dockerfile")
+    shop.write("*\n!shop\n!settings.py\n", ".dockerignore")
+    settings = read_example("Trust the proxy headers", "python") + SETTINGS
+    shop.write(settings.replace('"shop"', '"shop.urls"'), "settings.py")
+    shop.write(
+        "from django.core.wsgi import get_wsgi_application\napplication = get_wsgi_application()", "shop/wsgi.py"
+    )
+    shop.write(read_example("Add a health check", "python") + PREPARED_VIEWS, "shop/urls.py")
+    shop.write(PREPARED_TASKS, "shop/tasks.py")
+    shop.write(read_example("A complete example"))
+    shop.write("GREETING=hello", ".env")
+    shop.run("raftyard up --yes")
+    forged = ("-H", "X-Forwarded-For: 192.0.2.1", "-H", "X-Forwarded-Proto: http")
+    until(lambda: visit("shop.example.com", "/", *forged) == "hello https://shop.example.com/ 127.0.0.1", PATIENCE_S)
+
+    shop.write("GREETING=welcome", ".env")
+    shop.run("raftyard restart web --wait")
+    assert visit("shop.example.com").startswith("hello ")
+
+    web, worker = (shop.run(f"docker ps -q -f label=raftyard.service=shop_{name}") for name in ("web", "worker"))
+    with ThreadPoolExecutor() as background:
+        export = background.submit(visit, "shop.example.com", "/export")
+        wait_for_output(web, "export started")
+        wait_for_output(worker, "export started")
+        release = background.submit(shop.run, "raftyard up")
+        wait_for_output(web, "Handling signal: term")
+        # The default grace period would end during this command, and the command with it.
+        shop.run(f"docker exec {web} sh -c 'sleep 11; touch /tmp/finish'")
+        assert export.result() == "exported"
+        assert visit("shop.example.com").startswith("welcome ")
+        assert shop.run("docker ps -q -f label=raftyard.service=shop_worker") == worker
+        shop.run(f"docker exec {worker} touch /tmp/finish")
+        release.result()
+
+    shop.run("raftyard rollback --yes")
+    assert visit("shop.example.com").startswith("hello ")
