@@ -35,14 +35,23 @@ def list_events(command: str, kinds: str) -> list[tuple[str, str]]:
     return re.findall(rf"^ +[\d.]+ s  ({kinds}) +\S+ +(?:term=\d+ )?(call=\w+|term=\d+)", ran.output, re.MULTILINE)
 
 
-def test_the_calls_of_the_readme_print_a_few_short_lines(yard: YardProcess) -> None:
-    submit, (show, pipe), cut = CALLS[0], CALLS[1].split(" | "), CALLS[2]
+def test_the_calls_of_the_readme_print_a_few_short_lines_and_move_the_replicas_of_node_3(yard: YardProcess) -> None:
+    submit, show_formatted, transfer, cut = CALLS
+    show, pipe = show_formatted.split(" | ")
     assert len(repr(yard.curl(submit))) < 130
     call = until(lambda: body if (body := yard.curl(show).body)["status"] == "executed" else None)
     assert list(call["load_distribution"].values()) == [5] * 5
     assert pipe == "python3 -m json.tool"
     assert len(json.dumps(call, indent=4).splitlines()) < 24
+    for _ in range(2):  # It may be the leader already.
+        assert yard.curl(transfer).body["leader"] == f"localhost:{yard.base + 2}"
     assert yard.curl(cut).body[f"localhost:{yard.base + 2}"] == 0
+
+    def count_replicas() -> dict[str, int]:
+        [service] = yard.get("/clusters/0/stats").body["services"]
+        return service["load_distribution"]
+
+    until(lambda: sum(count for node, count in count_replicas().items() if node != "node_3") == 25)
 
 
 def test_the_calls_show_placement_log_entries_and_a_nested_cluster(yard: YardProcess) -> None:

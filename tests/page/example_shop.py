@@ -18,7 +18,7 @@ SAMPLES = 60
 SERVICES = (  # name, image, replicas, version, its age in seconds, CPU in thousandths of a core, MiB, published port
     ("blog_site", "ghost:5", 2, 4, 260_000, 90, 410, None),
     ("blog_db", "mysql:8.4", 1, 1, 1_900_000, 40, 630, None),
-    ("shop_api", "registry.example.com/shop/api:2.4", 3, 12, 190, 420, 760, None),
+    ("shop_api", "registry.example.com/shop/api:2.3", 3, 12, 190, 420, 760, None),
     ("shop_cache", "redis:7", 1, 2, 700_000, 30, 120, None),
     ("shop_db", "postgres:17", 1, 3, 1_200_000, 230, 1_840, None),
     ("shop_web", "nginx:1.27", 3, 8, 7_300, 110, 96, 8080),
@@ -28,17 +28,21 @@ DOMAINS = {"blog_site": "blog.example.com", "shop_web": "shop.example.com"}
 
 
 class ExampleShop(LargeCluster):
-    """One update has failed. Everything else is well."""
+    """One update has failed, and was rolled back. Everything else is well."""
 
     def __init__(self) -> None:
         super().__init__(5, is_simulated=False)
 
     def _health(self) -> dict[str, Any]:
-        message = "1 of 3 replicas failed; paused until the service is changed"
-        failed = problem_with(
-            "shop_api", running=3, version=12, release=12, update="paused", update_message=message, exit=EXIT
-        )
-        return health_of([failed], None)
+        message = "1 of 3 replicas failed; rolled back"
+        failed = problem_with("shop_api", running=3, update="rollback_completed", update_message=message, exit=EXIT)
+        activity = {
+            "services": len(SERVICES),
+            "running": sum(facts[2] for facts in SERVICES),
+            "pending": 0,
+            "starting": 0,
+        }
+        return health_of([failed], activity | {"updating": [], "nodes": self.nodes_count, "closed": []})
 
     def cluster(self, cluster: str, view: str, page: Any) -> dict[str, Any]:
         return super().cluster(cluster, view, page) | {"services": [_load(*facts) for facts in SERVICES]}
