@@ -7,11 +7,10 @@ import os
 import signal
 import subprocess
 import sys
-import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from io import BytesIO
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from backup_histories import CLUSTER, BackupHistory, DrawnVolume
@@ -114,7 +113,9 @@ class BackedUpShop(ExitStack):
             # Pauses wait for the check that is running, and therefore often begin at the same time.
             writer |= {"image": "busybox:1", "healthcheck": {"test": "sleep 0.7", "interval": "0.1s"}}
         volumes = {name: self._describe_volume(volume, password) for name, volume in self.volumes.items()}
-        reply = self.call("PUT", "/stacks/shop", {"services": {"writer": writer}, "volumes": volumes})
+        document = {"services": {"writer": writer}, "volumes": volumes}
+        # A busy server may not answer in time, and a deployment can be repeated.
+        reply = until(lambda: (reply := self.call("PUT", "/stacks/shop", document)).status < 500 and reply)
         assert reply.status < 300, reply
 
     def _describe_volume(self, volume: DrawnVolume, password: str) -> dict[str, Any]:
@@ -169,13 +170,12 @@ class BackedUpShop(ExitStack):
 
     def download(self, name: str, snapshot: str) -> Files | None:
         """Return the files of a snapshot by their names, as plain restic gets them, or None if that fails."""
-        words = [RESTIC, "--no-cache", "--no-lock", "--repo", self.repository_of(name), "dump", "--host", name]
-        ran = subprocess.run([*words, snapshot, "/"], env={"RESTIC_PASSWORD": PASSWORD}, capture_output=True)
-        if ran.returncode:
-            return None
-        with tarfile.open(fileobj=BytesIO(ran.stdout)) as archive:
-            files = [entry for entry in archive if entry.isfile()]
-            return {Path(entry.name).name: archive.extractfile(entry).read().decode() for entry in files}
+        words = [RESTIC, "--no-cache", "--no-lock", "--repo", self.repository_of(name), "restore", "--host", name]
+        with TemporaryDirectory(dir=self._disk) as target:
+            words += [snapshot, "--target", target]
+            if subprocess.run(words, env={"RESTIC_PASSWORD": PASSWORD}, capture_output=True).returncode:
+                return None
+            return {file.name: file.read_text() for file in Path(target).rglob("*") if file.is_file()}
 
 
 def _find_program() -> dict[str, Any]:

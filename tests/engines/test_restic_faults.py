@@ -279,6 +279,24 @@ def test_the_check_needs_no_room_and_notices_missing_data(volume: Volume) -> Non
         volume.run("check", snapshot=id)
 
 
+def test_the_check_notices_a_missing_directory(volume: Volume) -> None:
+    (volume.data / "photos").mkdir()
+    (volume.data / "photos/teapot").touch()
+    earlier = {*volume.to.glob("data/*/*")}
+    volume.run("backup")
+    lost = {*volume.to.glob("data/*/*")} - earlier
+    (volume.data / "orders").write_text("newer")
+    id = volume.run("backup")[-1].id  # Only the directory with the photos is in the earlier files.
+    for pack in lost:
+        pack.unlink()
+    restic(volume.to, "rebuild-index")
+    with pytest.raises(EngineRefused, match="not found"):
+        volume.run("check", snapshot=id)
+    with pytest.raises(EngineRefused):
+        volume.run("restore", is_first=False, snapshot=id, accepts_loss=True)
+    assert (volume.data / "photos/teapot").exists()
+
+
 # -- restores
 
 

@@ -149,7 +149,8 @@ class Repository:
     def read_back(self, id: str) -> None:
         """Read and verify all data of a snapshot, without using disk space. The cache is bypassed, because it would
         hide missing files."""
-        script = 'restic dump "$1" / --no-lock --no-cache --quiet >/dev/null'
+        # `dump` alone succeeds although a directory is missing.
+        script = 'set -- --no-lock --no-cache --quiet "$1"; { restic ls "$@" && restic dump "$@" /; } >/dev/null'
         self.checked(self.script(script, "reading the backup", id))
 
     def prune(self, *options: str) -> None:
