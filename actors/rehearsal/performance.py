@@ -13,6 +13,7 @@ from ..scenarios.hosts.visitors import is_domain_served, is_service_served
 from ..scenarios.running import play_step
 from ..scenarios.simulation import Simulation
 from ..state.specs.service import restart_of
+from ..state.values.records import ACTIVE_UPDATE_STATES
 from .copies import list_copied_services
 from .events import (
     Action,
@@ -34,7 +35,6 @@ CALM_S = 1.0
 PATIENCE_S = 30.0
 """Work in progress counts as stuck if nothing has changed for this long, plus the longest start time of a service."""
 MAX_EVENT_S = 3_600.0
-_UPDATING = ("updating", "rollback_started")
 
 Interval = tuple[float, float]
 """A start and an end, in seconds since the event began. The end is infinite if the outage never ends."""
@@ -200,7 +200,7 @@ class Performance:
     def _is_under_way(self, progress: dict[str, _Progress], down: frozenset[str], broken: Collection[str]) -> bool:
         """Check whether the cluster is still doing something that may change who is served."""
         for name, service in progress.items():
-            if service.update in _UPDATING:
+            if service.update in ACTIVE_UPDATE_STATES:
                 return True
             if name in broken and service.update != "rollback_completed":
                 continue

@@ -71,9 +71,8 @@ def explain_preemption(plan: Plan) -> Reasons:
 
 
 def _waits(state: ClusterState, record: ServiceRecord) -> bool:
-    is_updating = record.update is not None and record.update.is_active
     if not record.pending:
-        return is_updating and not state.has_waiting_version(record.name)
+        return record.has_active_update and not state.has_waiting_version(record.name)
     return not state.waits_to_start(record.name)
 
 

@@ -101,7 +101,7 @@ def _select_overtaken(state: ClusterState, record: ServiceRecord, alive: Tasks) 
 
 def _count_held_canaries(record: ServiceRecord, alive: Tasks) -> int:
     """Count the new replicas that stay beside the old ones because a user has paused the update to look at them."""
-    if record.update is None or record.update.state != "paused" or record.update.failures:
+    if record.update is None or not record.update.is_paused_update or record.update.failures:
         return 0
     if not record.replacement.has_canary:
         return 0

@@ -22,7 +22,7 @@ def spared_by_rollback(state: ClusterState, service: ServiceRecord, outdated: Ta
     """Select the replicas with data that finish their start before an automatic rollback replaces them."""
     update = service.update
     # The members of a database with standbys may be waiting for each other.
-    if update is None or update.state != "rollback_started" or service.spec.standbys:
+    if update is None or not update.is_rolling_back or service.spec.standbys:
         return NO_TASKS
     if not decode(update.message, UpdateRolledBack):
         return NO_TASKS  # A user has asked for it.

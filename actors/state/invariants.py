@@ -23,6 +23,7 @@ def check(tables: ClusterTables) -> None:
     assert len(t) == live.size, f"{len(t)} tasks counted, {live.size} found"
     assert np.all(t.state[live] < TaskState.COMPLETE), "a task that has ended is still kept"
     wanted = live[t.desired[live] == TaskState.RUNNING]
+    _check_versions(tables)
     _check_capacity(tables, wanted)
     _check_devices(tables, wanted)
     removed = np.array([record.status == "removed" for record in nodes.records], dtype=bool)
@@ -88,6 +89,17 @@ def _check_indexes(tables: ClusterTables) -> None:
     for node in tables.nodes.records:
         found = t.of_node(node.number).rows
         assert np.array_equal(found, np.flatnonzero(t.node == node.number)), f"{node.name}: tasks not found"
+
+
+def _check_versions(tables: ClusterTables) -> None:
+    """Check what `Service` states about its version numbers, and `UpdateStatus` about its end."""
+    for service in tables.services.all.values():
+        templates = (service.template, service.admitted or 0, service.last_started, service.last_listened)
+        newest = max(*templates, service.pulls, service.simulated_until)
+        assert newest <= service.version, f"{service.name} refers to version {newest}, but is at {service.version}"
+        if (update := service.update) is not None:
+            is_unfinished = update.is_active or update.is_paused
+            assert is_unfinished == (update.completed_ms is None), f"{service.name} has an inconsistent {update}"
 
 
 def _check_data(tables: ClusterTables) -> None:

@@ -75,7 +75,7 @@ def _summarize_activity(state: ClusterState) -> Activity:
         "running": running,
         "pending": sum(record.pending for record in services),
         "starting": sum(record.placed for record in services) - running,
-        "updating": [record.name for record in services if record.update is not None and record.update.is_active],
+        "updating": [record.name for record in services if record.has_active_update],
         "nodes": len(state.nodes()),
         "is_simulated": not state.node_table().has_real,
         "closed": [node.name for node in state.nodes() if node.availability != "active"],

@@ -42,7 +42,7 @@ class _Survey:
         The clients are the service's own, or the visitors of the sites that depend on it."""
         for service in self._table.unsettled():
             update = service.update
-            if update is None or service.previous is None or update.state != "updating" or not update.previous_ran:
+            if update is None or service.previous is None or not update.is_updating or not update.previous_ran:
                 continue
             if update.message or update.restored_version is not None or not _is_judged(service):
                 continue
@@ -120,7 +120,7 @@ class _Survey:
             if self._source.state.is_database_starting(needed.name, self._source.now_ms):
                 return 0.0
             running_s = _measure_running_s(self._source, needed)
-            if running_s or _is_being_replaced(needed):
+            if running_s or needed.has_active_update:
                 ready_s = min(ready_s, running_s)
         return ready_s
 
@@ -131,11 +131,11 @@ class _Survey:
         """List the unchanged sites of a stack, by each of their dependencies that is being replaced."""
         sites: dict[str, list[SiteInFront]] = {}
         for site in self._table.of_stack(stack):
-            if not _has_visitors(site) or not _is_judged(site) or _is_being_replaced(site):
+            if not _has_visitors(site) or not _is_judged(site) or site.has_active_update:
                 continue
             if site.departure is not None:
                 continue  # It belongs to the previous release, and may have lost what it needs.
-            replaced = [needed for needed in list_with_dependencies(self._table, site) if _is_being_replaced(needed)]
+            replaced = [needed for needed in list_with_dependencies(self._table, site) if needed.has_active_update]
             in_front = SiteInFront(
                 name=site.name,
                 version=(site.data_number, site.template),
@@ -162,10 +162,6 @@ def _is_judged_as_heir(service: Service) -> bool:
     version was running, it is judged by its update instead, and can be rolled back."""
     has_way_back = service.update is not None and service.update.previous_ran
     return not has_way_back and is_judged(service.spec.update.max_failure_ratio)
-
-
-def _is_being_replaced(service: Service) -> bool:
-    return service.update is not None and service.update.is_active
 
 
 def _has_visitors(service: Service) -> bool:

@@ -89,8 +89,7 @@ def _list_waiting(state: ClusterState, leaver: Service, departure: Departure, no
 
 
 def _is_update_stuck(state: ClusterState, member: Service) -> bool:
-    is_updating = member.update is not None and member.update.state == "updating"
-    return is_updating and not state.desired_tasks(member.name).of_version(member.template)
+    return member.is_updating and not state.desired_tasks(member.name).of_version(member.template)
 
 
 def _list_helped(state: ClusterState, leaver: Service, term: int, now_ms: int) -> list[str]:

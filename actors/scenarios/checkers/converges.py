@@ -10,6 +10,7 @@ import numpy as np
 from ...node import Node
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import explain, is_held_up, why_update_waits
+from ...state.values.records import ACTIVE_UPDATE_STATES
 from ...state.values.task_states import TaskState
 from ..inside import Inside
 from ..views import ServiceView, View
@@ -47,7 +48,7 @@ def _why_service(service: ServiceView) -> str | None:
         return f"{service.name} does not run: {service.running} of {service.placed} placed replicas have started"
     if service.given_up and service.mode in ("replicated", "global"):
         return f"{service.name} does not run: {service.given_up} of {service.replicas} replicas were given up"
-    if service.update in ("updating", "rollback_started") and not service.pending:
+    if service.update in ACTIVE_UPDATE_STATES and not service.pending:
         return f"the update of {service.name} is in progress"
     # Replicas that have ended permanently do not run, and a job's replicas beyond `max_concurrent` wait for a turn.
     # A global service keeps its replicas on nodes that are no longer suitable if there is no other.
@@ -125,14 +126,13 @@ def _why_replicas(state: ClusterState) -> str | None:
         # A global service keeps its replicas on nodes that no longer satisfy its constraints if there is no other,
         # although none is desired there.
         lost = -service.misplaced if service.spec.is_global else service.lost
-        is_updating = service.update is not None and service.update.is_active
         # More replicas of a job may have finished than are desired now, because they ended before the surplus was
         # stopped.
-        if service.placed + lost > max(0, service.replicas - service.done) and not is_updating:
+        if service.placed + lost > max(0, service.replicas - service.done) and not service.has_active_update:
             return f"too many of {service}"
         if service.pending and told is None:
             return f"{service} waits without a reason"
         later_ms = state.clock_ms() + 60_000  # The cluster clock in the log does not advance while nothing happens.
-        if is_updating and told is None and not why_update_waits(state, service.name, later_ms):
+        if service.has_active_update and told is None and not why_update_waits(state, service.name, later_ms):
             return f"the update of {service} is in progress"
     return None

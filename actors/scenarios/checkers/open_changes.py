@@ -9,13 +9,13 @@ from typing import Protocol
 
 from ...errors import NotFound, Unavailable
 from ...polling import poll_until_timeout
+from ...state.values.records import ACTIVE_UPDATE_STATES
 from ...system import ActorError
 from ..views import ServiceView, View
 
 MAX_SETTLE_S, MAX_LIVE_SETTLE_S = 300.0, 30.0
 BEGIN_S = 1.0
 """How long a change may need to have its first effect."""
-_UPDATING = ("updating", "rollback_started")
 
 
 class _Run(Protocol):
@@ -158,4 +158,4 @@ class OpenChanges:
 
 def has_update(view: View) -> bool:
     """Check whether an update or a rollback is in progress."""
-    return any(service.update in _UPDATING for service in view.services)
+    return any(service.update in ACTIVE_UPDATE_STATES for service in view.services)

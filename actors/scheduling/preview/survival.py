@@ -165,7 +165,7 @@ class _Proof:
             kind = self._kind(self._key(record), record)
             if kind is None:
                 return None
-            updated = record.replicas if record.update is not None and record.update.is_active else 0
+            updated = record.replicas if record.has_active_update else 0
             found.append((kind, record.pending + record.misplaced + record.lost + updated))
         return found
 

@@ -42,7 +42,7 @@ def waits_for(tables: ClusterTables, service: Service, met: Met | None = None) -
     """Yield what the wanted version of a service waits for. A job asks again before each attempt."""
     if service.awaits_backup:
         return iter([Prerequisite(BACKUPS, service.name if tables.releases.lacks_backup(service) else "")])
-    if service.admitted is None and (jobs := jobs_under_way(service, tables.services)):
+    if service.follows_older_order and (jobs := jobs_under_way(service, tables.services)):
         return (await_condition(tables, job, "completed") for job in jobs)  # Older hosts would start the old version.
     is_due = runs_once(service) and not (service.placed or service.done)
     if is_admitted(tables, service) and not is_due:
@@ -63,7 +63,7 @@ def _list_own_holds(service: Service) -> Iterator[Prerequisite]:
         yield Prerequisite("its removal")
     elif service.withdrawn_for:
         yield Prerequisite(f"the next deployment, because {service.withdrawn_for} was rolled back", service.name)
-    elif service.awaits_admission and service.update is not None and service.update.state.endswith("paused"):
+    elif service.awaits_admission and service.update is not None and service.update.is_paused:
         yield Prerequisite("its update to be resumed", service.name)
 
 
@@ -103,7 +103,7 @@ def _gives_way(tables: ClusterTables, owner: Service) -> bool:
         return True
     if any(step.rerun == "begun" for step in steps_of(owner, tables.services)):
         return True
-    return not (is_admitted(tables, owner) or owner.is_paused)
+    return not (is_admitted(tables, owner) or owner.has_paused_update)
 
 
 def is_in_way_of_step(tables: ClusterTables, service: Service) -> bool:

@@ -47,7 +47,7 @@ def _classify(tables: ClusterTables, service: Service, condition: str) -> HaltKi
         return "scaled-to-zero"
     if condition == "completed" and never_completes(service):
         return "endless"
-    if service.update is not None and service.update.state.endswith("paused"):
+    if service.update is not None and service.update.is_paused:
         return "failed" if service.update.failures else "paused"
     is_crashing = restarts.has_failures(service.restarts) and not tables.running.get(service.number)
     return "failed" if is_crashing and not service.awaits_admission else None

@@ -113,7 +113,7 @@ def _starts_despite(tables: ClusterTables, service: Service, wait: Prerequisite)
     was_running = update is not None and update.previous_ran and not is_admitted(tables, service)
     if wait.condition != "completed" or not (service.skips_jobs or was_running):
         return False
-    if service.is_paused:
+    if service.has_paused_update:
         return True
     halt = search_halt(tables, [wait], forgives=False)
     return halt is not None and halt.kind != "stopped"  # A job that is started with it runs first.

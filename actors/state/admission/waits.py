@@ -47,7 +47,7 @@ def take_first_stage(*stages: Iterator[Prerequisite]) -> Iterator[Prerequisite]:
 
 
 def find_admitted(tables: ClusterTables, service: Service) -> int:
-    return infer_admitted(tables, service) if service.admitted is None else service.admitted
+    return infer_admitted(tables, service) if service.follows_older_order else service.admitted or 0
 
 
 def is_admitted(tables: ClusterTables, service: Service) -> bool:

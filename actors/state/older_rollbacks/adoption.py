@@ -144,7 +144,7 @@ def _describe_previous(service: Service) -> Version | None:
 
 def _describe_rejected(service: Service) -> Version | None:
     """Describe the version that has been rolled back, if there is one."""
-    if service.update is None or not service.update.state.startswith("rollback"):
+    if service.update is None or not service.update.is_rollback:
         return None
     current = capture_version(service, release=0)
     for number, spec in reversed(earlier_specs(service).items()):

@@ -58,12 +58,12 @@ def _runs_definition(service: Service | None, definition: Definition) -> bool:
 def _has_passed(tables: ClusterTables, service: Service) -> bool:
     """Check whether a service runs the version from the last deployment, and works with it."""
     update = service.update
-    if update is not None and (update.state not in ("updating", "completed") or update.message):
+    if update is not None and (update.is_rollback or update.is_paused or update.message):
         return False
     if service.spec.is_job:
         return has_finished(service) or service.spec.is_cron or not service.replicas
     if update is not None:
-        return update.state == "completed"
+        return update.is_completed_update
     return served.is_up(tables, service) or not service.replicas
 
 
@@ -168,7 +168,7 @@ def begin_trial(tables: ClusterTables, stack: str, deployed: Iterable[Service], 
 def _is_unfinished(tables: ClusterTables, service: Service) -> bool:
     """Check whether a service has not passed its trial yet. A service that is rolled back at this point does not count,
     because the deployment itself asks for that version."""
-    is_back = service.update is not None and service.update.state.startswith("rollback")
+    is_back = service.update is not None and service.update.is_rollback
     is_new = service.update is None and service.template in service.unproven
     return not is_back and (is_new or service.update is not None) and not _has_passed(tables, service)
 
@@ -186,7 +186,7 @@ def adopt_unfinished(tables: ClusterTables) -> None:
     for service in tables.services:
         update = service.update
         is_first = update is None and (service.spec.is_job or not service.has_begun)
-        is_updated = update is not None and not update.state.startswith("rollback")
+        is_updated = update is not None and not update.is_rollback
         if (is_first or is_updated) and not _has_passed(tables, service):
             served.mark_unproven(tables, service)
     for stack, target in list(tables.previous_deployments.items()):

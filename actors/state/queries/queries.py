@@ -112,10 +112,7 @@ class Queries(ServiceQueries, ReleaseQueries, NodeQueries):
         return bool(services) and (
             self._tables.nodes.has_draining
             or any(
-                service.held > service.done
-                or service.history
-                or service.misplaced
-                or (service.update and service.update.is_active)
+                service.held > service.done or service.history or service.misplaced or service.has_active_update
                 for service in services
             )
         )

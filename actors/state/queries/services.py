@@ -184,7 +184,7 @@ class ServiceQueries:
         found = self._tables.services.find(service)
         if found is None:
             return False
-        update = found.update if found.update is not None and found.update.is_active else None
+        update = found.update if found.has_active_update else None
         return order_of(self.replacement_of(found), update) == "start-first"
 
     def canary_ms(self, record: ServiceRecord, now_ms: int) -> float | None:
@@ -193,9 +193,9 @@ class ServiceQueries:
         update, spec = record.update, record.spec
         if update is None or not update.is_active:
             return None
-        if update.state == "rollback_started" and not (record.like_compose and update.restored_version is not None):
+        if update.is_rolling_back and not (record.like_compose and update.restored_version is not None):
             return None  # What ran a moment ago has nothing to prove.
-        policy = spec.update if update.state == "updating" else spec.rollback
+        policy = spec.update if update.is_updating else spec.rollback
         if policy.failure_action == "continue":
             return None
         can_crash = self.runtime_of(record) != "simulated" or (record.like_compose and spec.simulate.run_s is not None)

@@ -86,11 +86,7 @@ def would_change_services(timeline: Timeline, versions: Versions) -> bool:
 
 def _is_falling_back(service: Service) -> bool:
     update = service.update
-    return (
-        update is not None
-        and update.state in ("rollback_started", "rollback_paused")
-        and update.restored_version is None
-    )
+    return update is not None and update.is_rollback and update.completed_ms is None and update.restored_version is None
 
 
 def plan_stack(timeline: Timeline, target: Target) -> Rollback:

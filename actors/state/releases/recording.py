@@ -217,7 +217,7 @@ class _Recorder:
 
     def _has_fallen_back(self, service: Service) -> bool:
         """Check whether this entry has rolled an update back automatically."""
-        is_back = service.update is not None and service.update.state == "rollback_started"
+        is_back = service.is_rolling_back
         return is_back and not isinstance(self._command, DEPLOYMENTS)
 
     def _record_fallback(self, name: str, failed: Version, now: Version) -> None:

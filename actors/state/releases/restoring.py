@@ -150,7 +150,7 @@ def _return_service(tables: ClusterTables, change: Change, service: Service, def
         service.set_restarts(b"")
         updates.begin(service, change, "rollback_started", tables.clock_ms)
         updates.record_restored_version(service, definition.version)
-        if service.admitted is None:
+        if service.follows_older_order:
             older_order.withdraw_waiting_updates(tables, change, service)
         tables.tell_load(change, service, load)
         service_commands.finish_change(tables, change, service)

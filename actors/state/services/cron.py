@@ -101,7 +101,7 @@ def _run(tables: ClusterTables, change: Change, service: Service, run_ms: int, *
         left = 0
     if service.admitted:
         service.template = service.admitted
-    elif service.admitted is None and service.template != service.version:
+    elif service.follows_older_order and service.template != service.version:
         adopt_newest_version(tables, service)
     service.set_restarts(restarts.not_done(service.restarts) if left else b"")
     service.set_replicas(left + spec.replicas)

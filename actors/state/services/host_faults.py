@@ -51,9 +51,8 @@ def suspect_host(tables: ClusterTables, service: Service, node: int) -> bool:
 
 def _has_second_chances(tables: ClusterTables, service: Service) -> bool:
     """Check for an update whose replicas could run elsewhere."""
-    is_updating = service.update is not None and service.update.is_active
     can_move = not (service.is_bound_to_data or service.spec.is_global)
-    return is_updating and can_move and tables.rules >= Rules.HOST_FAULTS_ARE_EXCUSED
+    return service.has_active_update and can_move and tables.rules >= Rules.HOST_FAULTS_ARE_EXCUSED
 
 
 def _points_to_host(tables: ClusterTables, service: Service, task: Task) -> bool:

@@ -152,7 +152,7 @@ def lookups_of(services: dict[int, Service], node: int) -> tuple[ImageLookup, ..
 def _is_retry(service: Service, lookup: Lookup, services: Iterable[Service]) -> bool:
     """Check whether a deployment that was rolled back automatically is repeated without any edit."""
     update = service.update
-    if update is None or not update.state.startswith("rollback") or update.restored_version is not None:
+    if update is None or not update.is_rollback or update.restored_version is not None:
         return False
     is_edited = any(other.updated_index == lookup.index for other in services)
     return not is_edited and not service.spec.force_update  # A build is tried again by building it.

@@ -116,13 +116,13 @@ def _lacks_evidence(tables: ClusterTables, service: Service, version: Version) -
 
 def _observe_progress(tables: ClusterTables, service: Service) -> Progress:
     spec, update = service.spec, service.update
-    is_paused_by_failure = update is not None and update.state.endswith("paused") and update.failures > 0
+    is_paused_by_failure = update is not None and update.is_paused and update.failures > 0
     if spec.is_job:
         if spec.is_cron or not spec.replicas or has_finished(service):
             return "worked"
         return "failed" if is_paused_by_failure or restarts.has_failures(service.restarts) else "pending"
     if update is not None:
-        continues_after_failure = update.state in ("updating", "completed") and update.message
+        continues_after_failure = (update.is_updating or update.is_completed_update) and update.message
         if is_paused_by_failure or continues_after_failure:
             return "failed"
         return "pending" if update.completed_ms is None else "worked"

@@ -31,8 +31,7 @@ def renew_together(tables: ClusterTables, change: Change, renewed: Iterable[Serv
             wait_for_dependencies(tables.services, step)
         if not (steps and owner.has_begun and owner.replicas):
             continue
-        is_updating = owner.update is not None and owner.update.state == "updating"
-        if not is_updating or (stops_for_steps(owner, tables.services) and _has_current_replicas(tables, owner)):
+        if not owner.is_updating or (stops_for_steps(owner, tables.services) and _has_current_replicas(tables, owner)):
             _renew(tables, change, owner)
 
 

@@ -74,5 +74,5 @@ def list_proven(updated: Iterable[Service]) -> list[Service]:
         service
         for service in updated
         if (update := service.update) is not None and not service.spec.is_job
-        if update.state != "completed" or not update.message
+        if not update.is_completed_update or not update.message
     ]

@@ -24,11 +24,11 @@ def restart_replica(tables: ClusterTables, change: Change, service: Service, num
 
 def runs_older_version(tables: ClusterTables, service: Service) -> bool:
     """Check whether the admitted version runs while a newer one waits. Another update would restart nothing."""
-    if service.admitted is None:
+    if service.follows_older_order:
         return runs_older_version_for_job(tables, service)
     if not service.awaits_admission or service.awaits_backup or service.spec.standbys:
         return False
-    if only_restarts(service, service.admitted) and not steps_of(service, tables.services):
+    if only_restarts(service, service.admitted or 0) and not steps_of(service, tables.services):
         return False
     return has_older_to_start(tables, service) and find_running_user(tables, service) is None
 
@@ -58,10 +58,10 @@ def _check_service(tables: ClusterTables, service: Service) -> None:
         raise Refused("invalid", f"the replicas of {name} have to restart in order; restart the whole service")
     if spec.is_job:
         raise Refused("invalid", f"{name} is a job, whose replicas run together; restart the whole service")
-    if service.admitted is not None and (job := find_running_user(tables, service)):
+    if not service.follows_older_order and (job := find_running_user(tables, service)):
         advice = f"wait for its end, or end it with `raftyard stop {job.name}`"
         raise Refused("invalid", f"{name} may be in use by the running job {job.name}; {advice}")
-    if service.update is not None and service.update.is_active and not runs_older_version(tables, service):
+    if service.has_active_update and not runs_older_version(tables, service):
         raise Refused("invalid", f"{name} is being updated, which replaces its replicas; wait until that has ended")
 
 

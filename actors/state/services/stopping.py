@@ -48,10 +48,10 @@ def start_replicas(tables: ClusterTables, change: Change, service: Service) -> b
 def start_on_request(tables: ClusterTables, change: Change, service: Service) -> bool:
     """Like `start_replicas`, but a version that may run does not wait for a job that has failed since."""
     is_started = start_replicas(tables, change, service)
-    if service.admitted is None:
+    if service.follows_older_order:
         may_skip = may_skip_jobs(tables, service)
     else:
-        may_skip = service.admitted > 0 and not service.skips_jobs and bool(service.spec.depends_on)
+        may_skip = bool(service.admitted) and not service.skips_jobs and bool(service.spec.depends_on)
     if service.has_begun or not may_skip:
         return is_started
     service.skips_jobs = True

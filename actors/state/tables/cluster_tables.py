@@ -249,7 +249,7 @@ class ClusterTables:
             return service.template if service.admitted else None
         if version_that_ran.is_decided_here(self, service):
             version = version_that_ran.choose_version(self, service)
-        elif service.update is None or service.admitted is not None:
+        elif service.update is None or not service.follows_older_order:
             return None if is_waiting else service.template
         else:
             version = self._choose_template_by_older_rules(service)
@@ -265,7 +265,7 @@ class ClusterTables:
     def _choose_template_by_older_rules(self, service: Service) -> int | None:
         """Choose the template for jobs and for updates that proceed, before `Rules.VERSIONS_ARE_ADMITTED`."""
         # Replicas are placed by the needs of the current version, so these must be the same.
-        previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused else None
+        previous = service.previous if self.rules >= Rules.PAUSED_UPDATES_STOP and service.has_paused_update else None
         if service.spec.is_job and self.rules >= Rules.MIGRATIONS_ARE_NOT_SKIPPED:
             previous = None  # A run of the old version would let the waiting services start.
         if previous is not None and not is_unproven(service, previous[0]) and needs_of(previous[1]) == service.needs:

@@ -31,7 +31,7 @@ MAX_RETURNS = 3
 
 def is_update_held(tables: ClusterTables, service: Service) -> bool:
     """Check whether no replica of the new version may start yet."""
-    if service.admitted is None:
+    if service.follows_older_order:
         return service.awaits_backup or bool(jobs_under_way(service, tables.services))
     return service.awaits_backup or service.awaits_admission
 
@@ -40,19 +40,19 @@ def is_decided_here(tables: ClusterTables, service: Service) -> bool:
     """Check whether `choose_version` applies. A job is not repeated with an older version."""
     if service.update is None or tables.rules < Rules.LOST_REPLICAS_RETURN or service.spec.is_job:
         return False
-    return service.is_paused or is_update_held(tables, service) or count_returning(tables, service) > 0
+    return service.has_paused_update or is_update_held(tables, service) or count_returning(tables, service) > 0
 
 
 def restarts_during_hold(tables: ClusterTables, service: Service) -> bool:
     """Check whether the slots of ended replicas wait for the version that ran, because the update is held."""
-    return is_decided_here(tables, service) and not service.is_paused and is_update_held(tables, service)
+    return is_decided_here(tables, service) and not service.has_paused_update and is_update_held(tables, service)
 
 
 def count_returning(tables: ClusterTables, service: Service) -> int:
     """Count the old replicas that are missing while the new ones of a start-first update are not running yet. The new
     version may take minutes to start or to fail, and somebody has to serve in the meantime."""
     update = service.update
-    if update is None or update.state != "updating" or tables.rules < Rules.LOST_REPLICAS_RETURN:
+    if update is None or not update.is_updating or tables.rules < Rules.LOST_REPLICAS_RETURN:
         return 0
     if service.previous is None or not update.previous_ran or service.replacement.order != "start-first":
         return 0
@@ -78,14 +78,14 @@ def choose_version(tables: ClusterTables, service: Service) -> int | None:
     version = find_version_that_ran(tables, service)
     if service.awaits_admission:
         return _choose_admitted(tables, service, version)
-    if service.is_paused:
+    if service.has_paused_update:
         if version is None:
             return service.template
         is_placeable = needs_of(_spec_of(service, version)) == service.needs or _is_untouched(tables, service)
         return version if is_placeable else service.template
     if version is not None and not has_ended_for_good(service, version):
         return version
-    if service.admitted is None and takes_turns(service, tables.services):
+    if service.follows_older_order and takes_turns(service, tables.services):
         return service.template  # Its dependencies hold it back until the steps have run.
     return max(tables.replicas_of(service).not_of_version(service.template).version_numbers(), default=None)
 
@@ -129,7 +129,7 @@ def _is_data_taken_over(tables: ClusterTables, service: Service, previous: int) 
     # With data for each slot, a paused update leaves every slot with its own version (`plan_execution.py`).
     is_per_slot = bool(service.volumes) and all(SLOT in name for name in service.volumes)
     has_separate_data = service.replicas > 1 and (is_per_slot or service.spec.is_global)
-    return not (service.is_paused and has_separate_data)
+    return not (service.has_paused_update and has_separate_data)
 
 
 def _was_overtaken_while_running(service: Service, version: int) -> bool:
@@ -180,7 +180,7 @@ def _spec_of(service: Service, version: int) -> ServiceSpec:
 def _is_untouched(tables: ClusterTables, service: Service) -> bool:
     """Check that no slot has permanently switched to the version of a paused update, so that all new replicas get the
     older version."""
-    if not service.is_paused:
+    if not service.has_paused_update:
         return True
     if tables.replicas_of(service).of_version(service.template):
         return False
@@ -196,7 +196,7 @@ def record_starts(tables: ClusterTables, reported: Tasks) -> None:
             continue
         started = reported.of_services([number]).at_least(TaskState.STARTING).before(TaskState.REJECTED)
         if service.spec.pre_start_of:
-            if started and service.admitted is None:
+            if started and service.follows_older_order:
                 record_step(tables.services, service)
         elif started.of_version(service.template):
             service.last_started = service.template

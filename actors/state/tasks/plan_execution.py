@@ -123,9 +123,8 @@ def _start(
     taken = service.placed + (0 if service.spec.is_global else service.lost)
     reopened = are_among(slots, restarts.slots_of(service.restarts, restarts.WAITS))
     fits &= ~are_among(slots, restarts.slots_of(service.restarts, restarts.GIVEN_UP, restarts.COMPLETED))
-    is_updating = service.update is not None and service.update.is_active
     policy = updates.policy_of(service)
-    surges = is_updating and _starts_first(tables, service, service.update)
+    surges = service.has_active_update and _starts_first(tables, service, service.update)
     more = (policy.parallelism or service.replicas) if surges else extra
     if tables.rules and _starts_first(tables, service):
         # Replicas that have to leave their nodes do so once others run.
@@ -164,7 +163,7 @@ def _starts_first(tables: ClusterTables, service: Service, update: UpdateStatus 
 def _updated(tables: ClusterTables, service: Service, lost: Tasks) -> Ints:
     """The slots that keep the new version while the service's update is paused, because their failed or lost task had
     that version. With start-first, a failed task has not replaced any other, so it does not count."""
-    if not service.is_paused:
+    if not service.has_paused_update:
         return np.zeros(0, dtype=np.int64)
     slots = lost.of_version(service.template).slots
     if _starts_first(tables, service):

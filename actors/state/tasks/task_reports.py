@@ -93,7 +93,7 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
         _record(tables, service, failed[mine], (were_running * age_ms)[mine])
         jobs.resume_if_completed(tables, change, service, failed[mine])
         has_lasted = service.update is None and not service.spec.is_job and bool((mine & ~is_early).any())
-        if has_lasted or (service.spec.is_job and is_completed(service) and not service.is_paused):
+        if has_lasted or (service.spec.is_job and is_completed(service) and not service.has_paused_update):
             served.mark_served(service)
             deployments.record_success(tables, service)
         crashed = mine & (failed.states == TaskState.FAILED) & (failed.versions == service.template)
@@ -103,7 +103,7 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
             outcomes.record_outcome(tables, service)  # Its history only keeps the last runs.
         load, template = service.spec.simulate, service.template
         updates.count_failures(service, change, failures, tables.clock_ms, keeps_count=bool(tables.rules))
-        if service.admitted is not None:
+        if not service.follows_older_order:
             withdrawals.withdraw_if_rolled_back(tables, change, service, template)
         elif failures:
             older_order.withdraw_waiting_updates(tables, change, service)
@@ -119,7 +119,7 @@ def _record(tables: ClusterTables, service: Service, ended: Tasks, ran_ms: Ints)
         return
     # Overlapping runs of a cron service may have different templates, and all of them count.
     # While an update is paused, so do the tasks of the previous version.
-    keeps_all = service.spec.is_cron or (tables.rules >= Rules.PAUSED_UPDATES_STOP and service.is_paused)
+    keeps_all = service.spec.is_cron or (tables.rules >= Rules.PAUSED_UPDATES_STOP and service.has_paused_update)
     current = (ended.versions == service.template) | keeps_all
     if tables.rules >= Rules.INTERRUPTED_REPLICAS_RESTART:
         stopped = current & (states == TaskState.SHUTDOWN)

@@ -1,4 +1,4 @@
-"""The check of the state, which every simulation runs, notices records of data that contradict themselves."""
+"""The check of the state, which every simulation runs, notices records that contradict themselves."""
 
 import pytest
 from msgspec.structs import replace
@@ -6,6 +6,7 @@ from recorded_states import restore
 
 from raftyard.actors.state.specs.volumes import LOST
 from raftyard.actors.state.tables.volume_moves import VolumeMove
+from raftyard.actors.state.values.records import UpdateStatus
 from raftyard.actors.state.values.standbys import Database, Group
 
 
@@ -53,4 +54,21 @@ def test_a_wrong_database_with_standbys_is_noticed(engines: tuple, group: Group,
     state = restore("recorded_handover.base64")
     state._tables.databases["db"] = Database(service="db", volume="db", number=1, group=group, engines=engines)
     with pytest.raises(AssertionError, match=message):
+        state.check()
+
+
+@pytest.mark.parametrize("field", ["template", "last_started", "last_listened", "pulls", "simulated_until"])
+def test_a_service_that_refers_to_a_future_version_is_noticed(field: str) -> None:
+    state = restore("recorded_handover.base64")
+    service = next(iter(state.service_table()))
+    setattr(service, field, service.version + 1)
+    with pytest.raises(AssertionError, match="refers to version"):
+        state.check()
+
+
+def test_a_completed_update_without_an_end_is_noticed() -> None:
+    state = restore("recorded_handover.base64")
+    service = next(iter(state.service_table()))
+    service.update = UpdateStatus(state="completed", started_ms=0, total=1)
+    with pytest.raises(AssertionError, match="inconsistent UpdateStatus"):
         state.check()

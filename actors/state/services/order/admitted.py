@@ -38,7 +38,7 @@ def _keep_for_runs(service: Service) -> None:
 def withdraw_from_owner(tables: ClusterTables, step: Service) -> None:
     """Keep older versions of a service away from its data, once a step that writes to it has been placed."""
     owner = find_owner(step, tables.services)
-    if owner is None or owner.admitted is None or not stops_for_steps(owner, tables.services):
+    if owner is None or owner.follows_older_order or not stops_for_steps(owner, tables.services):
         return
     owner.admitted, owner.last_started = 0, owner.template
     tables.services.settle(owner)

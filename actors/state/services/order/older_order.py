@@ -42,7 +42,7 @@ def infer_admitted(tables: ClusterTables, service: Service) -> int:
     if update.completed_ms is not None or service.last_started == service.template:
         return service.template
     versions = tables.replicas_of(service).version_numbers()
-    is_rolled_back = update.state.startswith("rollback") and update.restored_version is None
+    is_rolled_back = update.is_rollback and update.restored_version is None
     if service.template in versions or is_rolled_back or (service.spec.is_job and service.restarts):
         return service.template
     return find_version_that_ran(tables, service) or max(versions, default=0)
@@ -63,7 +63,7 @@ def _has_writing_step(tables: ClusterTables, service: Service) -> bool:
 def withdraw_waiting_updates(tables: ClusterTables, change: Change, job: Service) -> None:
     """Roll back the updates that wait for a job which is being rolled back. Otherwise, the job's previous version would
     complete, and let them proceed without their migration."""
-    is_going_back = job.spec.is_job and job.update is not None and job.update.state == "rollback_started"
+    is_going_back = job.spec.is_job and job.is_rolling_back
     if not is_going_back or tables.rules < Rules.ROLLBACKS_RESTORE_WHAT_SERVED:
         return
     for service in tables.services.unsettled():

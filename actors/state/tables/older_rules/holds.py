@@ -13,7 +13,7 @@ since."""
 
 def jobs_under_way(service: Service, services: ServiceTable) -> tuple[str, ...]:
     """The jobs whose current run has to finish before new replicas of the service start during an update."""
-    if service.update is None or service.update.state != "updating" or service.skips_jobs:
+    if not service.is_updating or service.skips_jobs:
         return ()
     jobs = [job.name for job in list_jobs(service, services) if not has_finished(job) or job.is_looking]
     # A job that is leaving is no longer among the dependencies, but may still be changing the data.
