@@ -15,19 +15,19 @@ class PendingReads:
     been applied."""
 
     def __init__(self) -> None:
-        self._answers: dict[int, Callable[[str | None], None]] = {}
+        self.answers: dict[int, Callable[[str | None], None]] = {}
         self.ready: list[ReadReady] = []
         """Confirmed, but not answered yet."""
 
     def add(self, ref: int, answer: Callable[[str | None], None]) -> None:
         """Register a read. `answer` receives None, or the reason why the read failed."""
-        self._answers[ref] = answer
+        self.answers[ref] = answer
 
     def note(self, read: ReadReady | ReadFailed) -> None:
         """Record that the core has confirmed a read, or answer the read with the reason why it failed."""
         if isinstance(read, ReadReady):
             self.ready.append(read)
-        elif (answer := self._answers.pop(read.ref, None)) is not None:
+        elif (answer := self.answers.pop(read.ref, None)) is not None:
             answer(read.reason)
 
     def answer(self, applied: int) -> bool:
@@ -39,7 +39,7 @@ class PendingReads:
             if read.index > applied or answered >= ANSWER_SLICE:
                 self.ready.append(read)
                 continue
-            answer = self._answers.pop(read.ref, None)
+            answer = self.answers.pop(read.ref, None)
             if answer is not None:
                 answered += 1
                 answer(None)

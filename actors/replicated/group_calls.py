@@ -8,12 +8,7 @@ from typing import Any
 
 from ..errors import Conflict, InvalidRequest, NoLeader, QueueFull, TimedOut
 from ..member.state_machine import ReplicatedMachine, answered
-from ..system import (
-    ActorCrashed,
-    AskTimeout,
-    MailboxFull,
-    System,
-)
+from ..system import ActorCrashed, ActorError, AskTimeout, MailboxFull, System
 from .group_door import ApplyCommand, ReadState, WhoLeads
 
 SLACK_S = 1.0
@@ -77,8 +72,12 @@ class GroupCalls:
             return self.system.ask(self.actor, message, message.within_s + SLACK_S)
 
     async def _ask_async(self, message: ApplyCommand | ReadState) -> Any:
-        with self._user_errors(message.within_s):
+        check_timeout(message.within_s)
+        try:
             return await self.system.ask_async(self.actor, message, message.within_s + SLACK_S)
+        except ActorError:  # Entered only now, because each call in flight would keep its objects.
+            with self._user_errors(message.within_s):
+                raise
 
     @contextmanager
     def _user_errors(self, within_s: float) -> Iterator[None]:

@@ -23,7 +23,7 @@ from raftyard.actors import (
 from raftyard.actors.messages import node_actor
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.replicated.group_members import ReplaceMember
-from raftyard.actors.replicated.machine_member import MAX_HOLD_S
+from raftyard.actors.replicated.machine_member import MAX_HOLD_NS
 
 
 @pytest.fixture
@@ -321,6 +321,22 @@ def test_commands_wait_only_briefly_for_a_slow_commit(hosts: GroupHosts) -> None
     leader = start_and_find_leader(hosts)
     count_proposed(hosts, leader, "lone", "second", "third")
     group = hosts.groups[leader]
-    group.system.run(MAX_HOLD_S)  # The others receive nothing meanwhile.
+    group.system.run(MAX_HOLD_NS / 1e9)  # The others receive nothing meanwhile.
     raft = peeked(group, node_actor("jobs", leader)).raft
     assert raft.last_index - raft.commit_index == 3
+
+
+def test_a_follower_that_applies_in_batches_answers_reads_and_catches_up(hosts: GroupHosts) -> None:
+    leader = start_and_find_leader(hosts)
+    follower = next(name for name in hosts.names if name != leader)
+    member = peeked(hosts.groups[follower], node_actor("jobs", follower))
+    lags = []
+    for number in range(30):
+        hosts.call(leader, str(number))
+        lags.append(member.raft.commit_index - member.applied)
+        if number % 10 == 9:
+            assert hosts.read(follower, follower)[-1] == str(number)
+    assert 0 < max(lags) <= 2
+    hosts.call(leader, "last")
+    hosts.run(0.03)
+    assert member.machine.words[-1] == "last"
