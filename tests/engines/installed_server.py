@@ -26,7 +26,7 @@ MACHINE = {
 
 def readme_blocks() -> tuple[str, list[str]]:
     """Return the Compose file and the commands of the README's section about servers."""
-    section = (ROOT / "README.md").read_text().partition("## Put a site on a server")[2]
+    section = (ROOT / "README.md").read_text().partition("## Put a site online")[2]
     compose, commands = re.findall(r"^```\w*\n(.*?)^```", section, re.MULTILINE | re.DOTALL)[:2]
     return compose, commands.splitlines()
 

@@ -24,7 +24,7 @@ def test_containers_do_what_the_guide_shows(engine: str, tmp_path: Path) -> None
 def test_the_readme_s_example_is_answered_by_one_of_its_containers(engine: str, tmp_path: Path) -> None:
     engine_socket(engine)
     reader = Walker(tmp_path, engine)
-    file, commands, _ = part("README.md", "Put a site on a server")
+    file, commands, _ = part("README.md", "Put a site online")
     *_, deploy = commands.text.splitlines()  # test_install.py runs the ones before it.
     visit = "curl --insecure --resolve shop.example.com:443:127.0.0.1 https://shop.example.com"
     lines = ("raftyard serve --runtime container", deploy.removeprefix("sudo "), visit)
