@@ -61,7 +61,7 @@ def _explain_failure(trial: Trial, judgement: Judgement, cluster: str) -> str:
     if judgement.is_about_some_paths:
         visited = trial["site"]["name"] if "site" in trial else trial["service"]
         command = command_line("logs", "--requests", "--errors", visited, cluster=cluster)
-        sentences.append(f"For a domain, `{command}` lists them.")
+        sentences.append(f"If they came through a domain, `{command}` shows their paths.")
     sentences.append(advise_on_failures(may_be_warming_up=not trial["has_check"]))
     return " ".join(sentences)
 

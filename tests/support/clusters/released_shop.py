@@ -56,6 +56,8 @@ class ReleasedShop:
         """By the host and port of each replica."""
         self.page_statuses: dict[int, int] = {}
         """By release: what its front page answers, unless its flaw decides that."""
+        self.slow_pages: list[Future[int | None]] | None = None
+        """If this is a list, it collects the responses for front pages, which the test has to give."""
         self.page_requests: list[int] = []
         """The release of each replica whose front page was requested."""
         for host in self.hosts:
@@ -158,6 +160,9 @@ class ReleasedShop:
             release for there, replica, _, release in self._list_replicas() if there is host and replica.id in ids
         ]
         status: Future[int | None] = Future()
+        if self.slow_pages is not None:
+            self.slow_pages.append(status)
+            return status
         for release in releases[:1]:
             self.page_requests.append(release)
             status.set_result(self.page_statuses.get(release, 500 if self.flaws.get(release) == "errors" else 200))

@@ -3,6 +3,9 @@
 import pytest
 from released_shop import released_shop
 
+from raftyard.actors.requests import DescribeRollout
+from raftyard.actors.rollouts.waiting import versions_in
+
 pytestmark = pytest.mark.slow
 
 
@@ -136,3 +139,21 @@ def test_a_release_fails_if_its_first_visitors_come_late_and_only_get_errors(sho
     shop.visited = shop.hosts
     shop.wait(60)
     assert outcomes(shop) == ["failed"]
+
+
+def test_a_first_deployment_waits_for_the_first_response(shop):
+    """Gunicorn listens before it has imported the application."""
+    shop.slow_pages = []
+    changed = shop.deploy(site(1))
+    shop.wait(8)
+    assert shop.sim.ask(DescribeRollout(services=versions_in([changed])), "the verdict")["state"] == "in-progress"
+    shop.slow_pages[0].set_result(500)
+    assert warnings(shop.follow(changed)) == ["front-page-fails"]
+
+
+def test_a_failure_of_one_path_says_where_to_find_it(shop):
+    shop.visited, shop.habit = shop.hosts, "health pings"
+    shop.release(1)
+    shop.wait(5)
+    message = shop.release(2, "errors")["message"]
+    assert "requests for one path" in message and "`raftyard logs --requests --errors shop_web`" in message
