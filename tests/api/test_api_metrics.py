@@ -159,7 +159,7 @@ def test_the_size_of_the_data_directory_is_that_of_clusters(server: Server, tmp_
 
 
 def test_the_documentation_names_every_metric_and_no_other(server: Server) -> None:
-    page = (ROOT / "docs" / "monitoring.md").read_text()
+    page = (ROOT / "docs" / "monitoring-reference.md").read_text()
 
     rows = [line.split("|")[1] for line in page.splitlines() if line.startswith("| `")]
 

@@ -17,7 +17,7 @@ from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
 
-PAGE = Path(__file__).parents[2] / "docs" / "from-docker.md"
+PAGES = [Path(__file__).parents[2] / "docs" / name for name in ("from-docker.md", "compose-differences.md")]
 COMPOSE = "services: {web: {image: nginx:1.27, deploy: {update_config: {monitor: 10ms}}}}"
 AS_IN_DOCKER = """
 up --no-deps --scale web=2 web; ps; logs -n 5; exec web env; ls; down; service ls -q; service ps web
@@ -31,7 +31,8 @@ volume ls; registry logout ghcr.io; events
 
 
 def test_every_command_for_a_habit_works(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    rows = re.findall(r"^\| (`(?:docker|nomad) .*) \| (`raftyard .*) \|$", PAGE.read_text(encoding="utf-8"), re.M)
+    text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
+    rows = re.findall(r"^\| (`(?:docker|nomad) .*) \| (`raftyard .*) \|$", text, re.M)
     commands = [command for _, cell in rows for command in re.findall("`(raftyard [^`]+)`", cell)]
     assert len(commands) > 20
     commands += [f"raftyard {command}" for command in re.split("; |\n", AS_IN_DOCKER.strip())]

@@ -13,12 +13,17 @@ pytestmark = pytest.mark.slow
 PAGES = {
     "scenarios": ("docs/scenarios.md", "docs/scenario-format.md"),
     "rest": ("docs/rest-guide.md",),
-    "stacks": ("docs/stacks.md", "docs/compose-keys.md"),
+    "stacks": ("docs/stacks.md", "docs/stack-reference.md", "docs/compose-keys.md"),
     "first-steps-and-data": (
         "docs/break-a-cluster.md",
         "docs/volumes.md",
+        "docs/volume-reference.md",
+        "docs/host-volumes.md",
         "docs/backups.md",
+        "docs/recovery.md",
+        "docs/backup-reference.md",
         "docs/troubleshooting.md",
+        "docs/cluster-troubleshooting.md",
     ),
 }
 MARKS = {"scenarios": pytest.mark.release("long-tests")}

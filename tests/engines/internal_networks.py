@@ -1,4 +1,4 @@
-"""Some Docker versions ask no connector for a container whose networks are all internal. See networks.md."""
+"""Some Docker versions ask no connector for a container whose networks are all internal. See host-networks.md."""
 
 from __future__ import annotations
 

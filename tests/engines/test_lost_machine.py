@@ -1,4 +1,4 @@
-"""The only machine is lost, and its owner follows docs/backups.md on a new one."""
+"""The only machine is lost, and its owner follows docs/backup-reference.md on a new one."""
 
 import os
 import re
@@ -59,7 +59,7 @@ class Machine:
 
 
 def test_a_new_machine_continues_with_the_data_although_a_backup_is_overdue(tmp_path: Path) -> None:
-    guide = (ROOT / "docs/backups.md").read_text().partition("### Restore a file")[2]
+    guide = (ROOT / "docs/backup-reference.md").read_text().partition("### Restore a file")[2]
     for placeholder, value in {"FILE": "monday.raftyard", "DIR": "data", "VOLUME": "shop_data"}.items():
         guide = guide.replace(placeholder, value)
     *commands, restore = re.findall(r"`(raftyard [^`]+)`", guide.partition("\n## ")[0])

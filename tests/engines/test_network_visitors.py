@@ -1,4 +1,4 @@
-"""The health URL on three hosts, and the recipe for keepalived in docs/domains.md. Prints how long visitors wait."""
+"""The health URL on three hosts, and the recipe for keepalived in docs/visitors.md. Prints how long visitors wait."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def test_a_host_behind_a_wrong_firewall_leaves_its_visitors_to_the_majority(site
 
 @contextmanager
 def keepalived(host: NetworkHost, peers: list[NetworkHost]) -> Iterator[None]:
-    config = re.search(r"global_defs[^`]*", (ROOT / "docs/domains.md").read_text())[0]
+    config = re.search(r"global_defs[^`]*", (ROOT / "docs/visitors.md").read_text())[0]
     for number, address in ((2, peers[0].address), (3, peers[1].address), (100, FLOATING)):
         config = config.replace(f"203.0.113.{number}", address)
     file = host.folder / "keepalived.conf"

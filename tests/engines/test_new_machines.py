@@ -61,7 +61,7 @@ def replace_disk(host: Host) -> None:
 
 @pytest.mark.parametrize("new_hosts", [["postgres:15"]], indirect=True, ids=["postgres"])
 def test_three_new_machines_continue_with_the_backups(new_hosts: list[Host], tmp_path: Path) -> None:
-    """By the commands in docs/backups.md."""
+    """By the commands in docs/recovery.md."""
     hosts = first, second, _ = new_hosts
     cluster = HostCluster(hosts, ALLOW_MOUNTS=str(tmp_path))
     cluster.ask(first, "PUT", "stacks/shop", stack(tmp_path / "volumes"))

@@ -1,6 +1,6 @@
 """One user's week, played under the real Docker Compose and under Raftyard. Both must observe the same.
 
-`docs/from-docker.md` lists the intended differences. The long form has all events:
+`docs/compose-differences.md` lists the intended differences. The long form has all events:
 
     bash .ci/long twin
 """

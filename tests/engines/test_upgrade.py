@@ -1,4 +1,4 @@
-"""A cluster of a released version with running stacks is upgraded host by host, as docs/install.md says.
+"""A cluster of a released version with running stacks is upgraded host by host, as docs/hosts.md says.
 
 bash .ci/long upgrades
 """

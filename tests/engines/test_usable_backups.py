@@ -182,7 +182,7 @@ def test_a_project_at_another_path_waits_for_its_uploads_and_ci_needs_no_passwor
 
 
 def test_the_steps_of_the_guide_bring_back_a_site_with_a_built_image(tmp_path: Path, to: Path) -> None:
-    guide = (ROOT / "docs/backups.md").read_text().partition("\n## Recover after losing all hosts")[2]
+    guide = (ROOT / "docs/recovery.md").read_text().partition("\n## Recover after losing all hosts")[2]
     steps = guide.partition("| what |")[0]
     [restore] = re.findall(r"sudo (raftyard restore [^`\n]+)", steps)
     [build] = re.findall(r"sudo (raftyard up [^`\n]+)", steps)

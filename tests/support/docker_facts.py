@@ -20,7 +20,7 @@ INTENDED = {
     "`AttachStdout`": r"\.AttachStd(out|err)$",
     "`Binds`": r"\.HostConfig\.(Binds|Mounts)|\]\.Mode$",
 }
-"""The paths that a takeover may change, by a word of their row in the table of `docs/from-docker.md`."""
+"""The paths that a takeover may change, by a word of their row in the table of `docs/compose-differences.md`."""
 _LISTS = {"container": "ps -q", "network": "network ls -q", "volume": "volume ls -q"}
 
 

@@ -1,4 +1,4 @@
-"""Decides what the health URL of this host answers. `docs/domains.md` describes it for users.
+"""Decides what the health URL of this host answers. `docs/visitors.md` describes it for users.
 
 A host that can still serve some visitors only turns them away if it knows another host that can take them.
 """
