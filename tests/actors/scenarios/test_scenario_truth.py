@@ -143,7 +143,7 @@ def test_all_values_that_a_condition_can_see_are_accepted() -> None:
 
 
 @pytest.mark.parametrize("condition", ["any(s.name == 'wbe' for s in services)", "node('node_9').role == 'leader'"])
-@pytest.mark.filterwarnings("ignore:.*so nothing was checked")
+@pytest.mark.filterwarnings("ignore:.*so nothing was checked", "ignore:.*has watched for no time")
 def test_a_name_that_never_existed_fails_a_condition_in_python(condition: str) -> None:
     with pytest.raises(ScenarioFailed, match="there has never been a"), Simulation(nodes=1) as sim:
         sim.never(condition)

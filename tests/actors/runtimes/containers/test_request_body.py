@@ -10,6 +10,7 @@ import msgspec
 import pytest
 from wanted_replicas import wanted
 
+from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.runtimes.containers.access.policy import Policy, permitted
 from raftyard.actors.runtimes.containers.client.address import usual_engine
 from raftyard.actors.runtimes.containers.container_files import archive_of, file_volumes
@@ -76,6 +77,22 @@ def test_rare_options_reach_the_engine_under_its_own_names():
     config = host(engine_options=options, limits=Limits(pids=9))
     found = {name: config[name] for name in ("Runtime", "DnsSearch", "CgroupnsMode", "CpusetCpus", "PidsLimit")}
     assert list(found.values()) == ["nvidia", ["lan"], "private", "0-1", 9]
+
+
+@pytest.mark.parametrize(
+    ("line", "field", "expected"),
+    [
+        ("cpuset: 0-1", "CpusetCpus", "0-1"),
+        ("dns_search: lan", "DnsSearch", ["lan"]),
+        ("pids_limit: ${PIDS:-9}", "PidsLimit", 9),
+        ("shm_size: 64m", "ShmSize", 64 << 20),
+    ],
+)
+def test_a_key_of_a_compose_file_reaches_docker(line: str, field: str, expected: object):
+    file = f"services:\n  web:\n    image: nginx\n    {line}\n"
+    [(_, spec)] = read_stack("shop", file).services
+    replica = msgspec.structs.replace(wanted(), spec=spec)
+    assert container_body(replica)["HostConfig"][field] == expected
 
 
 def test_a_directory_of_the_host_is_mounted_with_its_options():
