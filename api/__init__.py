@@ -22,12 +22,12 @@ if TYPE_CHECKING:
         CommandOutput as CommandOutput,
         CommandResult as CommandResult,
         LogLine as LogLine,
-        RequestLine as RequestLine,
     )
     from .calling.specs import Spec as Spec
     from .client import Client as Client
     from .errors import PortInUse as PortInUse, Problem as Problem
     from .interface import Clusters as Clusters, NodePort as NodePort
+    from .request_line import RequestLine as RequestLine
     from .security import Guard as Guard, UnsafeAddress as UnsafeAddress
     from .server import Server as Server
 
@@ -43,7 +43,7 @@ _HOMES = {
     "NodePort": "interface",
     "PortInUse": "errors",
     "Problem": "errors",
-    "RequestLine": "calling.output",
+    "RequestLine": "request_line",
     "Server": "server",
     "Spec": "calling.specs",
     "UnsafeAddress": "security",

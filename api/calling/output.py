@@ -12,6 +12,7 @@ from typing import Any, Literal, NotRequired, TypedDict, cast, overload
 
 from raftyard.actors.errors import InvalidRequest, RaftyardError, TimedOut, Unavailable, UnknownService
 
+from ..request_line import RequestLine
 from .arguments import Within, listed, path_of, seconds
 from .explanations import explaining_errors
 from .following import Following
@@ -41,27 +42,6 @@ class LogLine(TypedDict):
     version: NotRequired[int | None]
     stream: Literal["stdout", "stderr"]
     text: str
-
-
-class RequestLine(TypedDict):
-    """A request to a domain. `time` is when it ended, and `host` is the host that received it. If the replica is
-    unknown, `forwarded_to` may name the replica's host."""
-
-    time: str
-    name: str
-    text: str
-    visitor: str
-    domain: str
-    method: str
-    path: str
-    status: int
-    duration_ms: int
-    size_bytes: int
-    stack: str | None
-    service: str | None
-    replica: str | None
-    host: str | None
-    forwarded_to: str | None
 
 
 class ClusterEvent(TypedDict):

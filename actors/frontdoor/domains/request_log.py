@@ -131,7 +131,7 @@ class RequestLog(Part):
             progress.omitted[f"{host} gap"] = f"{lost}, because its disk was full or too slow"
 
     def _parse_line(self, line: str, host: str) -> dict[str, Any]:
-        """Return the fields of `api.schemas.RequestLine`, with `time_ns` in place of `time`."""
+        """Return the fields of `api.RequestLine`, with `time_ns` in place of `time`."""
         time_us, owner, source, text = line.split(" ", 3)
         visitor, domain, method, path, status, took, size = text.split(" ")
         stack, _, service = owner.partition("/")[2].partition("/")
