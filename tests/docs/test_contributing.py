@@ -10,13 +10,16 @@ from pathlib import Path
 
 import pytest
 
+from raftyard.actors.parsing.compose import values
 from raftyard.actors.parsing.compose.document import service_keys
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 RELEASED_RULES = ROOT / "tests/actors/transport/released_rules.json"
-DIFF = re.search(r"```diff\n(.*?)```", (ROOT / "CONTRIBUTING.md").read_text(), re.DOTALL)[1]
+GUIDE = (ROOT / "CONTRIBUTING.md").read_text()
+TEST_FILE = "tests/actors/runtimes/containers/test_request_body.py"
+DIFF = re.search(r"```diff\n(.*?)```", GUIDE, re.DOTALL)[1]
 EDITS = re.findall(r"^--- (\S+)\n (.*\n)((?:\+.*\n)+)", DIFF, re.MULTILINE)
 """For each file, a line and those that are added after it."""
 
@@ -26,10 +29,8 @@ from raftyard.actors import OrchestratorSettings, Virtual, start_orchestrator
 from raftyard.actors.messages import cluster_actor
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.requests import ChangeStack
-from raftyard.actors.runtimes.containers.request_body import EngineFacts, build_request
 from raftyard.actors.state.access.admin_parts import admin_parts
 from raftyard.actors.state.values.commands import rules_for
-from wanted_replicas import wanted
 
 document = {"services": {"web": {"image": "nginx", "cgroup_parent": "shop.slice"}}}
 with Virtual() as system:
@@ -37,11 +38,9 @@ with Virtual() as system:
     stack = system.ask(cluster_actor("0"), ChangeStack(stack="shop", body=document), timeout_s=10)
 
 [(_, spec)] = read_stack("shop", document).services
-request = build_request(wanted(engine_options=spec.engine_options), EngineFacts())
 result = {
     "stored": stack["services"][0]["spec"]["engine_options"],
     "warnings": stack["warnings"],
-    "sent": request.body["HostConfig"]["CgroupParent"],
     "rules": rules_for(spec),
     "needs_admin": [part.text for part in admin_parts(spec, {})],
 }
@@ -54,6 +53,8 @@ def changed_copy(folder: Path) -> None:
     package = shutil.copytree(ROOT / "raftyard", folder / "raftyard")
     for name in ("actors", "api", "cli"):
         shutil.copytree(ROOT / name, package / name)
+    (package / TEST_FILE).parent.mkdir(parents=True)
+    shutil.copy(ROOT / TEST_FILE, package / TEST_FILE)
     for path, line, added in EDITS:
         source = (package / path).read_text()
         assert source.count(line) == 1, f"CONTRIBUTING.md shows a line that is not in {path} exactly once"
@@ -64,6 +65,11 @@ def test_the_key_of_the_exercise_is_still_unsupported() -> None:
     assert "cgroup_parent" in service_keys()["ignored"]
 
 
+def test_the_readers_in_the_table_exist() -> None:
+    readers = re.findall(r"^\| `(\w+)` \|", GUIDE, re.MULTILINE)
+    assert readers and [name for name in readers if not hasattr(values, name)] == []
+
+
 def test_a_new_compose_key_reaches_docker(tmp_path: Path) -> None:
     changed_copy(tmp_path)
 
@@ -72,11 +78,15 @@ def test_a_new_compose_key_reaches_docker(tmp_path: Path) -> None:
     ran = subprocess.run([sys.executable, "-c", USE], cwd=tmp_path, env=environment, capture_output=True, text=True)
 
     assert ran.returncode == 0, ran.stderr
-    assert len(EDITS) == DIFF.count("--- ") == 5
+    assert len(EDITS) == DIFF.count("--- ") == 6
     assert json.loads(ran.stdout.splitlines()[-1]) == {
         "stored": {"cgroup_parent": "shop.slice"},
         "warnings": [],
-        "sent": "shop.slice",
         "rules": max(json.loads(RELEASED_RULES.read_text())["numbers"].values()) + 1,
         "needs_admin": ["has cgroup_parent"],
     }
+
+    command = [sys.executable, "-m", "pytest", "-q", f"raftyard/{TEST_FILE}", "-k", "CgroupParent"]
+    tested = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
+
+    assert tested.returncode == 0 and "1 passed" in tested.stdout, tested.stdout
