@@ -149,6 +149,8 @@ class ServiceSummary(TypedDict):
     """Whether the service is no longer in the file of its stack, and will be removed once a release has worked."""
     is_stopped: NotRequired[bool]
     """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
+    is_suspended: NotRequired[bool]
+    """Only for a cron service that is scaled to 0, and therefore starts no runs."""
     has_canary: NotRequired[bool]
     """Present if its updates start new replicas first and are rolled back, unless the spec says otherwise."""
     replacement: NotRequired[ReplacementView]

@@ -56,6 +56,17 @@ def test_a_cron_service_is_run_now_and_shows_its_last_result(visit_real, real, t
 
 
 @pytest.mark.release("long-tests")
+def test_a_cron_service_without_replicas_is_shown_as_suspended(visit_real, real):
+    real.call("PUT", f"{SERVICES}/invoices", {"command": ["true"], "replicas": 0, **YEARLY})
+    page = visit_real("0/services/invoices")
+    expect(page.locator(".title")).to_contain_text("suspended")
+    expect(page.get_by_role("group", name="schedule")).to_contain_text("Next run none while it is scaled to 0")
+
+    real.call("PUT", f"{SERVICES}/invoices", {"command": ["true"], "replicas": 1, **YEARLY})
+    expect(page.locator(".title")).to_contain_text("scheduled")
+
+
+@pytest.mark.release("long-tests")
 def test_the_logs_of_a_stack_name_replicas_and_releases(visit_real, real):
     def deploy(text: str) -> None:
         services = {"web": {"command": saying(text)}, "db": {"command": saying("ready")}}

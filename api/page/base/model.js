@@ -268,6 +268,7 @@ function seen(model, { stats, logs }) {
       completed: found.completed,
       givenUp: found.given_up,
       isStopped: Boolean(found.is_stopped),
+      isSuspended: Boolean(found.is_suspended),
       stack: found.stack,
       restarts: found.restarts ?? 0,
       usage: found.usage,

@@ -15,7 +15,7 @@ function resultOf({ is_over: isOver, completed, given_up: givenUp }, history) {
   return { word: code == null ? 'failed' : `failed with exit code ${code}`, level: 'bad' };
 }
 
-export function scheduleView(app, { name, stack, isStopped }, { cron, history = [], spec }) {
+export function scheduleView(app, { name, stack, isStopped, isSuspended }, { cron, history = [], spec }) {
   const { last_run: last, next_run: next, problem } = cron, isBlocked = cron.blocked > 0 && !isStopped && !last.is_over;
   const fact = (title, ...value) => h('span', null, h('span', { class: 'soft' }, title), ' ', value);
   return h(
@@ -27,6 +27,8 @@ export function scheduleView(app, { name, stack, isStopped }, { cron, history = 
       'Next run',
       isStopped
         ? 'none while it is stopped'
+        : isSuspended
+        ? 'none while it is scaled to 0'
         : isBlocked
         ? `none until the last one ends (${number(cron.blocked)} skipped)`
         : next

@@ -39,6 +39,9 @@ export function stateOf(service, problem) {
       note: pending ? why(service) : `${number(running)} of ${number(wanted)} running`,
     };
   }
+  if (service.isSuspended && !running) {
+    return { kind: 'suspended', word: 'suspended', level: 'off', note: 'scaled to 0' };
+  }
   if ((completed || JOBS.includes(mode)) && !running) {
     const kind = mode === 'cron' ? 'scheduled' : 'finished';
     return { kind, word: kind, level: 'done', note: '' };
