@@ -69,6 +69,18 @@ def test_repeated_faults_of_links_end_together(sim, fault, target, remedy, end):
     assert list_cut(sim) == []
 
 
+@pytest.mark.parametrize("word", ["leader", "follower"])
+def test_restoring_a_link_leaves_an_isolated_node_alone(sim, word):
+    sim.isolate(word)
+    sim.wait("2s")
+    isolated = list_cut(sim)
+    sim.cut("leader-follower")
+
+    sim.restore("leader-follower")
+
+    assert list_cut(sim) == isolated
+
+
 def test_a_file_heals_the_lossy_links_of_the_former_leader():
     steps = (
         "- eventually: leader is not None\n- loss: {share: 100%, links: leader}\n- wait: 3s\n- heal: leader\n"
@@ -190,6 +202,16 @@ def test_a_node_that_is_down_is_no_follower(sim):
     isolated = str(sim.isolate("follower")).split()[1]
 
     assert sim.view.node(isolated).role == "follower"
+
+
+@pytest.mark.parametrize("fault", ["pause", "isolate"])
+def test_a_node_that_is_paused_or_isolated_is_no_follower(sim, fault):
+    away = str(getattr(sim, fault)(["follower", "follower"]))
+    sim.wait("2s")
+
+    for _ in range(6):
+        sim.transfer("follower", within="5s")
+        assert sim.leader() not in away
 
 
 @pytest.mark.parametrize("seed", range(8))
