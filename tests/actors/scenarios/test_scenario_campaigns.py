@@ -174,8 +174,7 @@ def test_a_failing_scenario_is_shrunk_to_the_steps_that_it_needs():
         "always: [raft]",
     )
     smaller, outcome = shrink(long, 1)
-    first, *rest = [step.verb for step in smaller.steps]
-    assert first in ("eventually", "wait") and rest == ["crash", "expect"]
+    assert [step.verb for step in smaller.steps] == ["crash", "expect"]
     again = play(read_scenario(as_yaml(smaller, 1)))
     assert again.failure is not None and outcome.failure is not None
     assert (again.digest, again.failure.reason) == (outcome.digest, outcome.failure.reason)
