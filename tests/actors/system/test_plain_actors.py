@@ -171,11 +171,15 @@ def test_an_exception_reaches_the_caller_and_the_actor_continues(runtime):
 
 
 def test_an_exception_without_a_caller_ends_the_actor(runtime):
-    notes = []
-    ref = Diary.start(notes)
-    ref.tell(divide_by_zero)
+    def queue_both(diary):
+        """Pykka itself never answers a question that arrives just as its actor ends."""
+        diary.actor_ref.tell(divide_by_zero)
+        return [diary.actor_ref.ask("behind it", block=False)]
+
+    ref = Diary.start([])
+    [behind] = ref.ask(queue_both, timeout=60)
     with pytest.raises(ActorDeadError):
-        ref.ask("behind it", timeout=60)
+        behind.get(timeout=60)
     assert not ref.is_alive() and ActorRegistry.get_all() == []
 
 
