@@ -290,7 +290,7 @@ def test_the_check_notices_a_missing_directory(volume: Volume) -> None:
     for pack in lost:
         pack.unlink()
     restic(volume.to, "rebuild-index")
-    with pytest.raises(EngineRefused, match="not found"):
+    with pytest.raises(EngineRefused, match="not found|panic"):  # restic 0.18 crashes.
         volume.run("check", snapshot=id)
     with pytest.raises(EngineRefused):
         volume.run("restore", is_first=False, snapshot=id, accepts_loss=True)
