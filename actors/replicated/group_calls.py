@@ -8,7 +8,7 @@ from typing import Any
 
 from ..errors import Conflict, InvalidRequest, NoLeader, QueueFull, TimedOut
 from ..member.state_machine import ReplicatedMachine, answered
-from ..system import ActorCrashed, ActorError, AskTimeout, MailboxFull, System
+from ..system import ActorCrashed, ActorError, AskTimeout, MailboxFull, NoSuchActor, System
 from .group_door import ApplyCommand, ReadState, WhoLeads
 
 SLACK_S = 1.0
@@ -68,7 +68,7 @@ class GroupCalls:
         return self._ask(ReadState.of(query, timeout_s, member=self._own_member, unless=answered(known)))
 
     def _ask(self, message: ApplyCommand | ReadState) -> Any:
-        with self._user_errors(message.within_s):
+        with self._user_errors(message.within_s, is_command=isinstance(message, ApplyCommand)):
             return self.system.ask(self.actor, message, message.within_s + SLACK_S)
 
     async def _ask_async(self, message: ApplyCommand | ReadState) -> Any:
@@ -76,11 +76,11 @@ class GroupCalls:
         try:
             return await self.system.ask_async(self.actor, message, message.within_s + SLACK_S)
         except ActorError:  # Entered only now, because each call in flight would keep its objects.
-            with self._user_errors(message.within_s):
+            with self._user_errors(message.within_s, is_command=isinstance(message, ApplyCommand)):
                 raise
 
     @contextmanager
-    def _user_errors(self, within_s: float) -> Iterator[None]:
+    def _user_errors(self, within_s: float, *, is_command: bool = False) -> Iterator[None]:
         """Convert errors about the group's actor to the errors that callers expect."""
         check_timeout(within_s)
         try:
@@ -95,6 +95,10 @@ class GroupCalls:
             raise QueueFull(f"{self.name} has too many waiting messages; the command was not accepted") from None
         except ActorCrashed as crash:
             raise TimedOut(f"{self.name} has restarted; it is unknown whether the command was applied") from crash
+        except NoSuchActor as end:
+            if is_command and end.was_handled:
+                raise TimedOut(f"{self.name} was closed; it is unknown whether the command was applied") from end
+            raise
 
     def session(self, name: str, answered: int = 0) -> Session:
         """Return a client whose commands can be retried safely: see Session."""

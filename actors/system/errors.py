@@ -35,11 +35,15 @@ class NameTaken(ActorError):
 
 
 class NoSuchActor(ActorError):
-    """No actor has this name: it was never started, was stopped, or was given up after crashes."""
+    """No actor has this name: it was never started, was stopped, or was given up after crashes. With `was_handled`,
+    the actor handled the request, but ended before it answered."""
 
-    def __init__(self, name: str, why: str = "it was never started, or it has ended") -> None:
+    def __init__(
+        self, name: str, why: str = "it was never started, or it has ended", *, was_handled: bool = False
+    ) -> None:
         super().__init__(f"there is no actor named {name!r}; {why}")
         self.name = name
+        self.was_handled = was_handled
 
 
 class MailboxFull(ActorError):

@@ -146,6 +146,8 @@ class Supervision(ABC):
             cell.mailbox.extend(kept)
             self._wake(cell)
         asks, cell.open_asks = cell.open_asks, None
+        if asks and isinstance(error, NoSuchActor):
+            error = NoSuchActor(cell.name, was_handled=True)
         for promise in tuple(asks or ()):
             promise.fail(error)
 

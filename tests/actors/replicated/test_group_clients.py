@@ -1,5 +1,6 @@
 """Processes that use a group without being its members, over real connections."""
 
+import asyncio
 import multiprocessing
 import socket
 import sys
@@ -24,6 +25,7 @@ from raftyard.actors import (
     SharedQueue,
     SharedState,
     SystemClosed,
+    TimedOut,
 )
 
 pytestmark = pytest.mark.slow
@@ -73,6 +75,31 @@ def test_each_command_of_a_client_is_applied_once_although_its_only_known_member
     client.close()
     with pytest.raises(SystemClosed):
         len(jobs)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_closing_a_client_does_not_report_an_applied_command_as_refused(opened: ExitStack, is_async: bool) -> None:
+    is_applying = threading.Event()
+    is_closed = threading.Event()
+
+    class SlowState(SharedState):
+        def apply(self, command: Any) -> None:
+            is_applying.set()
+            is_closed.wait(60)
+
+    [address] = free_addresses(1)
+    system = opened.enter_context(Live())
+    opened.enter_context(Replicated(system, "app", SlowState, me=address, secret=SECRET))
+    client = opened.enter_context(ReplicatedClient("app", [address], secret=SECRET))
+    with ThreadPoolExecutor(1) as pool:
+        call = (
+            pool.submit(asyncio.run, client.call_async("pay", 60)) if is_async else pool.submit(client.call, "pay", 60)
+        )
+        assert is_applying.wait(60)
+        client.close()
+        is_closed.set()
+        with pytest.raises(TimedOut, match="closed; it is unknown whether the command was applied"):
+            call.result()
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="forking with threads needs Linux")
