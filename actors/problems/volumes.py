@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from ..responses import ProblemView
+from ..state.machine import ClusterState
 from ..state.specs.databases.backups import is_data_path, list_unpaused_databases
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import is_mounted
-from ..state.tables.services import Service
 from ..state.tables.volume_moves import VolumeMove
 from .kinds import problem
 from .words import sentence
@@ -30,10 +30,14 @@ def move_problems(moves: Iterable[VolumeMove]) -> Iterator[ProblemView]:
             yield problem("volume-moving", volume=volume, node=move.node)
 
 
-def dropped_volume_problems(services: Iterable[Service], wall_ms: int) -> Iterator[ProblemView]:
+def dropped_volume_problems(state: ClusterState, wall_ms: int) -> Iterator[ProblemView]:
     """Report the data that services have lost sight of, because their new image declares no volume for it."""
-    for service in services:
+    for service in state.service_table():
         if not service.dropped_paths or service.spec.is_job or wall_ms - service.deployed_ms > DROPPED_MS:
+            continue
+        # The cluster keeps no record of the volumes of global services.
+        is_deleted = not (service.spec.is_global or state.volumes.slots_with_data(service.name))
+        if is_deleted:
             continue
         for path in service.dropped_paths:
             if not is_mounted(service.spec, path):

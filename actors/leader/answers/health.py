@@ -55,7 +55,7 @@ def assess_health(
         *of_controllers,
         *move_problems(state.volume_table().moving.moves.values()),
         *(() if wall_ms is None else backup_problems(state, wall_ms, stuck or {})),
-        *(() if wall_ms is None else dropped_volume_problems(state.service_table(), wall_ms)),
+        *(() if wall_ms is None else dropped_volume_problems(state, wall_ms)),
         *open_domain_problems(state.services()),
         *receiver_problems(state),
         *(() if wall_ms is None else token_problems(state.access.tokens(), wall_ms)),

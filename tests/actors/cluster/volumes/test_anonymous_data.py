@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from protected_volumes import Protected
 
-from raftyard.actors.requests import ChangeStack, DescribePlan, RestoreVolume, RollBackStack, UseVolume
+from raftyard.actors.requests import ChangeStack, DescribePlan, RemoveVolume, RestoreVolume, RollBackStack, UseVolume
 from raftyard.actors.runtimes.simulated.images import SimulatedRegistry
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 
@@ -128,3 +128,20 @@ def test_a_database_that_loses_its_volume_inside_another_one_is_reported(image: 
         deploy(18)
         assert ["/var/lib/postgresql/data is left behind" in warning for warning in yard.problems()] == [True] * warns
         assert len(yard.where()) == 1
+
+
+@pytest.mark.parametrize("mode", ["replicated", "global"])
+def test_a_dropped_volume_is_reported_until_it_is_deleted(mode: str) -> None:
+    with Protected() as yard:
+        for engine in yard.engines.values():
+            engine.images.with_volumes = ("old",)
+        for image in ("old", "new"):
+            yard.ask(ChangeStack(stack="shop", body={"services": {"db": {"image": image, "deploy": {"mode": mode}}}}))
+            yard.run(30)
+        [warning] = yard.problems()
+        assert "is left behind" in warning
+
+        if mode == "replicated":
+            yard.ask(RemoveVolume(volume="shop_db.1:anonymous", node=yard.where()[0], accept_loss=True))
+            yard.run(3)
+            assert yard.problems() == []
