@@ -269,3 +269,18 @@ def test_a_failed_check_is_repeated_after_the_next_backup() -> None:
         yard.repositories.problem = ""
         yard.back_up()
         yard.until(lambda: not yard.problems())
+
+
+def test_a_backup_that_waits_for_its_turn_keeps_the_repository_with_which_it_was_requested() -> None:
+    """Otherwise, the failure with a mistyped password would be recorded as one with the right password."""
+    with Protected() as yard:
+        with_blog(yard)
+        yard.repositories.takes_s["backup"] = 5
+        for volume in ("shop_data", "blog_data"):
+            yard.ask(BackUpVolume(volume=volume))
+        yard.run(1)
+        yard.put(stack="blog", schedule="", to="sftp:mistyped:/srv")
+        yard.run(15)
+        yard.put(stack="blog", schedule="", to="sftp:nas:/srv/")
+        yard.run(5)
+        assert len(yard.backups("blog_data")["results"]) == 1
