@@ -9,10 +9,11 @@ from typing import Any, Literal, NamedTuple
 import msgspec
 
 from ...state.specs.containers import Healthcheck
-from ..interface import EngineRefused, ObservedReplica, ReplicaKey
+from ..interface import ObservedReplica, ReplicaKey
 from ..traefik_labels import find_traefik_ports
-from .client.api import EngineApi, EngineFailure
+from .client.api import EngineApi
 from .client.hanging_calls import CallHangs
+from .client.inspection import inspect_state
 from .commands.hooks import ContainerHooks, time_to_stop_s
 from .container_list import list_exposed_ports
 from .engine_stops import has_started, started_before
@@ -147,26 +148,6 @@ class ReplicaObserver:
         if len(joined) > 1:
             joined.sort(key=lambda name: self._resources.is_on_lan(networks, name))
         return networks[joined[0]]["IPAddress"] if joined else "", ports
-
-
-def inspect_state(api: EngineApi, id: str, *, is_brief: bool = False) -> dict[str, Any] | None:
-    """Ask the engine for the `State` of a container. Return None if the container no longer exists.
-    is_brief: raise CallHangs instead of waiting for long."""
-    details = inspect_details(api, id, is_brief=is_brief)
-    return None if details is None else details["State"]
-
-
-def inspect_details(api: EngineApi, id: str, *, is_brief: bool = False) -> dict[str, Any] | None:
-    """Like `inspect_state`, but return all that the engine says about the container."""
-    try:
-        with api.client() as client:
-            inspect = client.inspect_briefly if is_brief else client.inspect_container
-            details: dict[str, Any] = inspect(id)
-            return details
-    except EngineFailure as failure:
-        if failure.status == 404:
-            return None
-        raise EngineRefused(str(failure)) from failure
 
 
 def progress_since_created(state: Mapping[str, Any], *, could_start: bool) -> Progress:
