@@ -49,7 +49,9 @@ def test_the_hint_leads_from_an_empty_server_to_a_scenario_that_passes(visit, se
     look("empty", "These 5 nodes")
     hint(page).get_by_role("button", name="Start the example").click()
     look("started", f"The leader, {old}, has placed 25 replicas")
-    page.locator(".suggested .reach").click()
+    # To Playwright, a horizontal line has no height, and is therefore invisible.
+    line = page.locator(".suggested .reach").evaluate("line => line.getBoundingClientRect().toJSON()")
+    page.mouse.click(line["x"] + line["width"] / 2, line["y"] + line["height"] / 2)
     look("cut", r"The leader cannot reach node_\d, so it has replaced")
     hint(page).get_by_role("button", name=f"Isolate {old}").click()
     look("isolated", rf"The others have elected node_\d, which has replaced the replicas of {old}")

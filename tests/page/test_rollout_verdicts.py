@@ -59,7 +59,7 @@ OUTCOMES = {
     "scaled meanwhile": Outcome(web(), "succeeded", meanwhile=SCALE),
     "deployed twice": Outcome(web(), "succeeded", meanwhile=SAME),
     "a few errors": Outcome(web(), "succeeded", errors=lambda template: template - 1),
-    "both versions fail": Outcome(web(), "failed", "Most requests to shop_web fail", errors=lambda _: 10),
+    "both versions fail": Outcome(web(), "failed", "shop_web serves nobody", errors=lambda _: 10),
     "slow": Outcome(beside_web(JOB, run_s=600), "in-progress"),
     "rolled back": Outcome(
         web(action="rollback", run_s=1, exit_code=1),

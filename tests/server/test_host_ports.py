@@ -124,6 +124,6 @@ def test_published_ports_answer_on_a_host_without_replicas(hosts: tuple[Host, Ho
     assert all(host.has_proxy() for host in hosts)
     free = until(second.free_port)
     until(lambda: all(host.answers(free) for host in hosts))
-    assert sum(len([*host.folder.glob("data/.runtimes/replicas/0-*")]) for host in hosts) == 1 + len(hosts)
+    until(lambda: sum(len([*host.folder.glob("data/.runtimes/replicas/0-*")]) for host in hosts) == 1 + len(hosts))
     names = ["web"] if CAN_MOUNT else []
     until(lambda: all(host.found() == {host.address, *names} for host in hosts))
