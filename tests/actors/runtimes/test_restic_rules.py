@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from raftyard.actors.runtimes.restic import output, retention
+from raftyard.actors.runtimes.restic import losses, output, retention
 from raftyard.actors.runtimes.restic.commands import Result
 from raftyard.actors.state.specs.backups import Keep, VolumeBackup
 from raftyard.actors.state.values.volume_backups import Snapshot
@@ -158,3 +158,16 @@ def test_a_crash_is_shown_without_its_stack_trace() -> None:
     error = "panic: runtime error: slice bounds out of range [16:5]"
     trace = "goroutine 1 [running]:\nmain.main()\n\tgithub.com/restic/restic/cmd/restic/main.go:98 +0x32\n"
     assert output.reason_of(f"{error}\n\n{trace}", settings) == error
+
+
+def test_the_unfinished_snapshots_and_the_marks_of_losses_of_version_0_9_are_read():
+    unfinished, mark = [
+        {"time": "2000-01-01T00:00:00Z", "paths": ["/stdin"], "hostname": host, "tags": [tag], "id": id * 8}
+        for host, tag, id in (("shop_data", "unfinished", "668b3695"), ("raftyard:loss", "raftyard", "b5d1ac6d"))
+    ]
+
+    listing = output.read_snapshots(json.dumps([unfinished, mark]))
+
+    assert [stored.id for stored in listing.worthless] == [unfinished["id"]]
+    assert [stored.id for stored in listing.backups] == [mark["id"]]
+    assert mark["hostname"] == losses.MARKS
