@@ -174,9 +174,11 @@ class Channel(HTTPChannel):  # type: ignore[misc]
                 self._send_now(data)
         return len(data)
 
-    def send_continue(self) -> None:
+    def send_continue(self, **options: bool) -> None:
+        """Send `100 Continue` after the previous response. Waitress 3.1 may pass `flush=False`, and `service` then
+        lets the loop send it."""
         self._send_last()
-        super().send_continue()
+        super().send_continue(**options)
 
     def _send_last(self) -> None:
         with self.outbuf_lock:
