@@ -8,7 +8,6 @@ import msgspec
 
 from ...messages import Question
 from ...problems.networking.broken_paths import BrokenPathReport, PathOrigin
-from ...rollouts.request_failures import is_judged
 from .kinds import QuestionKind, Source, Value
 
 
@@ -38,7 +37,7 @@ def _find_path_origins(source: Source, question: Question) -> dict[str, PathOrig
     for text in question.names:
         working, failing, name = text.split(" ", 2)
         service = source.state.service(name)
-        if service is None or not is_judged(service.spec.update.max_failure_ratio):
+        if service is None or not service.spec.update.judges_requests:
             continue
         release = source.state.release_of(name, int(failing))
         is_new = int(working) and int(failing) and release != source.state.release_of(name, int(working))

@@ -8,7 +8,7 @@ from functools import cache
 
 from ...messages import Question
 from ...rollouts.judgements import MAX_START_S
-from ...rollouts.request_failures import LATEST_S, is_judged
+from ...rollouts.request_failures import LATEST_S
 from ...rollouts.trials import SiteInFront, Trial
 from ...state.releases.departures import list_heirs
 from ...state.services.serves_nobody import read_stage
@@ -161,7 +161,7 @@ def _is_judged_as_heir(service: Service) -> bool:
     """Check whether a service is judged by comparing it with the leaving service that it replaces. If its own previous
     version was running, it is judged by its update instead, and can be rolled back."""
     has_way_back = service.update is not None and service.update.previous_ran
-    return not has_way_back and is_judged(service.spec.update.max_failure_ratio)
+    return not has_way_back and _is_judged(service)
 
 
 def _has_visitors(service: Service) -> bool:
@@ -169,7 +169,7 @@ def _has_visitors(service: Service) -> bool:
 
 
 def _is_judged(service: Service) -> bool:
-    return is_judged(service.spec.update.max_failure_ratio)
+    return service.spec.update.judges_requests
 
 
 def _awaits_canary(source: Source, service: Service) -> bool:

@@ -27,7 +27,7 @@ Stage = Literal["", "suspected", "confirmed", "retried"]
 def read_stage(service: Service) -> Stage:
     """Return the stage of a service's record, or an empty string if it has none, or nothing to judge."""
     record, spec = service.serves_nobody, service.spec
-    if record is None or not (service.replicas and spec.ports) or spec.update.max_failure_ratio >= 1:
+    if record is None or not (service.replicas and spec.ports) or not spec.update.judges_requests:
         return ""
     if record.template != service.template:
         return "retried"

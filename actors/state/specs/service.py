@@ -237,6 +237,12 @@ class UpdatePolicy(_Spec, frozen=True, kw_only=True):
     failure_action: Literal["", "pause", "continue", "rollback"] = ""
     order: Literal["", "stop-first", "start-first"] = ""
 
+    @property
+    def judges_requests(self) -> bool:
+        """Whether failing requests can fail an update. This can be turned off, for example to deploy a maintenance
+        page."""
+        return self.max_failure_ratio < 1
+
 
 class DemandStep(_Spec, frozen=True, kw_only=True):
     """The total demand on all replicas, starting this many seconds after the demand was set."""
