@@ -53,6 +53,7 @@ from .services.release_checks import ReleaseChecks
 from .services.releases import Releases
 from .services.removals import Removals
 from .services.rollouts import Rollouts
+from .services.sample_collector import SampleCollector
 from .services.services import Services
 from .services.stack_mounts import MountChecks
 from .services.stack_reading import StackReading
@@ -90,10 +91,12 @@ class Parts:
         metrics, removal_checks = Metrics(shared, engines, offer.cluster), RemovalChecks(shared)
         others, reading = OtherClusters(shared, offer.own_ports), StackReading(shared, offer, kept, replicas)
         logs = Logs(shared, engines, offer.cluster)
-        releases = ReleaseChecks(shared, offer.cluster, replicas, logs)
+        collector = SampleCollector(shared, offer.cluster)
+        releases = ReleaseChecks(shared, collector, replicas, logs)
         events, recorder = Events(shared, home, metrics.happened, releases.happened), HistoryRecorder(shared)
         neighbours = Neighbours(shared)
-        rollouts, drains = Rollouts(shared, replicas, health, domains, releases), Drains(shared, dns, neighbours)
+        rollouts = Rollouts(shared, replicas, health, domains, releases, collector)
+        drains = Drains(shared, dns, neighbours)
         self.links = LinkTable(shared)
         majority_checks = MajorityChecks(shared, settings.raft)
         self.nodes = NodeChanges(shared, settings, removal_checks, majority_checks)

@@ -1,0 +1,70 @@
+"""Collects from the proxies of all hosts how the versions of services have responded."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ...messages import PORT_PUBLISHER, AskAnswerCounts
+from ...rollouts.front_pages import FrontPage
+from ...rollouts.request_failures import read_sample
+from ...rollouts.trials import Responses
+from ...system import Promise
+from ..base.part import Part, PartContext
+from ..base.questions import Answers
+
+ANSWER_S = 0.5
+
+Version = tuple[int, int]
+"""The number of a service, and its template."""
+
+
+class Samples(NamedTuple):
+    """What some versions have answered."""
+
+    of_version: dict[Version, Responses]
+    is_complete: bool
+    """Whether all hosts have sent their samples."""
+
+
+class SampleCollector(Part):
+    """Asks the proxies of all hosts. `cluster` is the name by which they know this cluster."""
+
+    def __init__(self, shared: PartContext, cluster: str) -> None:
+        super().__init__(shared)
+        self._cluster = cluster
+
+    def collect_samples(
+        self, versions: Sequence[Version], canaries: Sequence[str] = (), failing_pages: Sequence[int] = ()
+    ) -> Promise[Samples]:
+        """Ask the proxies of all hosts which responses these versions have given. See `AskAnswerCounts`."""
+        publishers = {host: f"{PORT_PUBLISHER}@{host}" for host in self._directory.hosts.connected}
+
+        def message(ref: int, host: str) -> AskAnswerCounts:
+            return AskAnswerCounts(
+                ref=ref,
+                reply_to=self._door.context.name,
+                host=host,
+                cluster=self._cluster,
+                versions=tuple(versions),
+                with_paths=True,
+                with_errors=True,
+                with_good=True,
+                canaries=tuple(canaries),
+                failing_pages=tuple(failing_pages),
+            )
+
+        def read(answers: Answers) -> Samples:
+            values = [answer.value for answer in answers.values()]
+            # The front pages follow the samples, except in the answers of older hosts.
+            pages = [value[len(versions)] for value in values if len(value) > len(versions)]
+            of_version = {
+                version: Responses(
+                    [read_sample(fields) for value in values for fields in value[place]],
+                    [FrontPage(*of_host[place][: len(FrontPage._fields)]) for of_host in pages if of_host[place]],
+                )
+                for place, version in enumerate(versions)
+            }
+            return Samples(of_version, is_complete=len(answers) > len(publishers))
+
+        return self._questions.ask_actors(publishers | {"": PORT_PUBLISHER}, message, ANSWER_S).then(read)
