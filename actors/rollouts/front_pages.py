@@ -57,7 +57,7 @@ def find_refusal(old: Sequence[FrontPage], new: Sequence[FrontPage]) -> FrontPag
 def judge_front_page(
     old: Sequence[FrontPage], new: Sequence[FrontPage], *, began_s: float, ready_s: float, is_update: bool
 ) -> Judgement:
-    """Compare the front pages of two versions. The other arguments are those of `judge_traffic`."""
+    """Compare the front pages of two versions. `judge_traffic` describes the other arguments."""
     if any(page.has_worked for page in new):
         return Judgement("worked")
     is_compared = is_update and any(page.has_worked for page in old)
