@@ -20,7 +20,7 @@ from typing import Any
 from raftyard.actors.raft.config import RaftConfig
 
 from . import Options, UsageError, talk
-from ._beside import divide_figures, run_at_commit
+from ._beside import compare_with_commit
 
 HERE = Path(__file__).parent
 USAGE = "usage: python -m benchmarks NAME [--option value] [--beside COMMIT] --json"
@@ -41,13 +41,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
         options = parsed(given[1:])
         report = common(given[0], options)
         own_options = {name: value for name, value in options.items() if name not in ("json", "beside")}
-        other = run_at_commit(str(options["beside"]), given[0], own_options) if "beside" in options else None
-        # The library of a peer may print, but standard output must only contain the object.
-        with contextlib.redirect_stdout(sys.stderr):
-            figures = module.run(own_options)
-        report |= figures
-        if other is not None:
-            report |= {"beside": other, "ratios": divide_figures(figures, other)}
+        if "beside" in options:
+            report |= compare_with_commit(str(options["beside"]), given[0], own_options)
+        else:
+            # The library of a peer may print, but standard output must only contain the object.
+            with contextlib.redirect_stdout(sys.stderr):
+                report |= module.run(own_options)
     except UsageError as error:
         talk(str(error))
         return 2

@@ -1,4 +1,4 @@
-"""`--beside COMMIT`: runs a benchmark with the program of another commit, and compares the reports.
+"""`--beside COMMIT`: runs a benchmark in turns with today's program and another commit's, and compares the reports.
 
 Both sides use today's benchmarks, Python and dependencies, so that only Raftyard differs. Nothing is downloaded,
 because `.ci/engines run` has no network.
@@ -12,7 +12,8 @@ import subprocess
 import sys
 import sysconfig
 import venv
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,23 +21,44 @@ from . import Options, UsageError, talk
 
 ROOT = Path(__file__).parent.parent
 
+Report = dict[str, Any]
 
-def run_at_commit(commit: str, name: str, options: Options) -> dict[str, Any]:
-    """Return the report of a benchmark for the program at a commit."""
+
+def compare_with_commit(commit: str, name: str, options: Options) -> Report:
+    """Return today's figures of a benchmark, the figures at a commit as `beside`, and their `ratios`."""
     commit = _resolve_commit(commit)
     clone = ROOT / "build" / "beside" / commit
     if not (clone / ".venv/bin/raftyard").exists():
         _install_commit(commit, clone)
     shutil.copytree(ROOT / "benchmarks", clone / "benchmarks", dirs_exist_ok=True)
+    ours = partial(_run_benchmark, ROOT, Path(sys.executable), name, options)
+    theirs = partial(_run_benchmark, clone, clone / ".venv/bin/python", name, options)
+    report = compare_in_turns(ours, theirs)
+    report["beside"]["commit"] = commit  # The clone looks changed, because it has today's benchmarks.
+    return report
+
+
+def compare_in_turns(ours: Callable[[], Report], theirs: Callable[[], Report]) -> Report:
+    """Measure each side twice. We take the two turns in the middle, so that a steady drift affects both sides alike."""
+    their_first = theirs()
+    our_first = ours()
+    our_second = ours()
+    their_second = theirs()
+    figures = merge_figures(our_first, our_second)
+    other = merge_figures(their_first, their_second)
+    return figures | {"beside": other, "ratios": divide_figures(figures, other)}
+
+
+def _run_benchmark(checkout: Path, python: Path, name: str, options: Options) -> Report:
     arguments = [f"--{option}" if value is True else f"--{option}={value}" for option, value in options.items()]
-    talk(f"measuring {commit}")
+    talk(f"measuring {checkout}")
     # The working directory stays, because options may name files.
-    program = f"import runpy, sys; sys.path[0] = {str(clone)!r}; runpy.run_module('benchmarks', run_name='__main__')"
-    ran = subprocess.run([clone / ".venv/bin/python", "-c", program, name, *arguments], stdout=subprocess.PIPE)
+    program = f"import runpy, sys; sys.path[0] = {str(checkout)!r}; runpy.run_module('benchmarks', run_name='__main__')"
+    ran = subprocess.run([python, "-c", program, name, *arguments], stdout=subprocess.PIPE)
     if ran.returncode:
-        raise UsageError(f"{name} failed at {commit}; its own words are above")
-    report: dict[str, Any] = json.loads(ran.stdout)
-    return report | {"commit": commit}
+        raise UsageError(f"{name} failed in {checkout}; its own words are above")
+    report: Report = json.loads(ran.stdout)
+    return report
 
 
 def _resolve_commit(name: str) -> str:
@@ -58,6 +80,20 @@ def _install_commit(commit: str, clone: Path) -> None:
     (packages / "dependencies.pth").write_text(sysconfig.get_path("purelib"), encoding="utf-8")
     install = ["install", "--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--ignore-installed", "-e"]
     subprocess.run([clone / ".venv/bin/python", "-m", "pip", *install, clone], check=True, stdout=sys.stderr)
+
+
+def merge_figures(first: Any, second: Any, key: str = "") -> Any:
+    """Combine the reports of two turns, or their figures with this key. A range covers both, other numbers become their
+    mean, and anything else is taken from the first turn."""
+    if isinstance(first, dict) and isinstance(second, dict):
+        return {name: merge_figures(figure, second.get(name), name) for name, figure in first.items()}
+    if first == second or not (isinstance(first, int | float) and isinstance(second, int | float)):
+        return first
+    if key == "min":
+        return min(first, second)
+    if key == "max":
+        return max(first, second)
+    return round((first + second) / 2, 6)
 
 
 def divide_figures(ours: Mapping[str, Any], theirs: Mapping[str, Any]) -> dict[str, Any]:
