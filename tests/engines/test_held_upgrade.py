@@ -1,4 +1,4 @@
-"""A release that 0.7.0 holds back stays held through an upgrade, and no container is replaced."""
+"""A release that an earlier version holds back stays held through an upgrade, and no container is replaced."""
 
 import pytest
 from released_versions import released_command
@@ -28,9 +28,10 @@ def list_containers(hosts, *labels):
 
 
 @pytest.mark.parametrize("count", [1, 3])
-def test_an_upgrade_replaces_no_container_and_starts_no_held_version(new_hosts, tmp_path, count):
+@pytest.mark.parametrize("released", ["37c9eef7", "992790eb"])
+def test_an_upgrade_replaces_no_container_and_starts_no_held_version(new_hosts, tmp_path, released, count):
     hosts = new_hosts[:count]
-    cluster = HostCluster(hosts, program=released_command("37c9eef7", tmp_path))
+    cluster = HostCluster(hosts, program=released_command(released, tmp_path))
 
     def read(service):
         return cluster.ask(hosts[0], "GET", f"services/{service}")
@@ -50,7 +51,7 @@ def test_an_upgrade_replaces_no_container_and_starts_no_held_version(new_hosts, 
         until(lambda host=host: cluster.is_complete(host), PATIENCE_S)
     assert list_containers(hosts, "release") == before
 
-    # Only the newer rules let a deployment pass the failure of a job that it leaves out.
+    # Only log rules 20 and later let a deployment pass the failure of a job that it leaves out.
     hotfix = describe_stack(3, "false") | {"x-raftyard-inactive": ["migrate"]}
 
     def serves_hotfix():

@@ -132,7 +132,7 @@ def test_the_real_shop_with_standbys_loses_the_host_of_its_primary(
 
 @pytest.mark.release("upgrades")
 @pytest.mark.parametrize(
-    "release", ["9366b918", "13b3035b", "e24b1744", "0b5d9326", "c2c041f7", "bc26800f", "37c9eef7"]
+    "release", ["9366b918", "13b3035b", "e24b1744", "0b5d9326", "c2c041f7", "bc26800f", "37c9eef7", "992790eb"]
 )
 def test_an_upgrade_with_the_real_shop_loses_no_request(shop_hosts: list[Host], tmp_path: Path, release: str) -> None:
     old = released_command(release, tmp_path)

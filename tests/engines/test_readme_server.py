@@ -21,7 +21,7 @@ from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(1800)]
 
-RELEASED = "37c9eef7"
+RELEASED = "992790eb"
 PATIENCE_S = 120.0
 NAME = "server1"
 CLONE = "/home/root/raftyard"

@@ -17,6 +17,7 @@ from yard_process import free_base
 pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.release("takeovers"), pytest.mark.timeout(600)]
 
 PORT = 16392
+WITH_DOCKERS_PORTS = ("c2c041f7", "bc26800f", "37c9eef7", "992790eb")
 COMPOSE = f"""
 services:
   db:
@@ -67,7 +68,7 @@ def list_containers(project):
 
 @pytest.mark.parametrize(
     ("release", "dockers_port"),
-    [("0b5d9326", ""), *((release, f"80/tcp -> 127.0.0.1:{PORT}") for release in ("c2c041f7", "bc26800f", "37c9eef7"))],
+    [("0b5d9326", ""), *((release, f"80/tcp -> 127.0.0.1:{PORT}") for release in WITH_DOCKERS_PORTS)],
 )
 def test_a_released_takeover_survives_the_upgrade_and_can_get_dockers_ports_back(tmp_path, release, dockers_port):
     settings = {"DOCKER_HOST": engine_socket("docker"), "PORT": str(free_base()), "NODES": "1", "RUNTIME": "container"}
