@@ -10,7 +10,7 @@ from raftyard.actors.state.values import commands as c
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("rules", ["18", "19", "19_held", "20", "20_jobs"])
+@pytest.mark.parametrize("rules", ["18", "19", "19_held", "20", "20_jobs", "21"])
 def test_a_recorded_log_gives_the_recorded_states(rules):
     recording = unpack(Path(__file__).with_name(f"recorded_log_{rules}.base64").read_text())
     state = ClusterState()
