@@ -59,7 +59,7 @@ class StackResources:
         self._found: dict[str, tuple[float, str, bool]] = {}
         """When a network was last known to exist, its name in the engine, and whether it was left to Docker."""
         self._described: dict[str, Mapping[str, Any]] = {}
-        """The engine's description of each network in `_found`, by its name in the engine."""
+        """The engine's latest description of each network that was found, by its name in the engine."""
         self._drivers: dict[str, str] = {}
         """The drivers of networks by ID and name."""
 
@@ -97,6 +97,11 @@ class StackResources:
             if differs or has_removed_settings(found, network, stack):
                 outdated.append(original_name(name))
         return tuple(outdated)
+
+    def forget_networks(self) -> None:
+        """Look for each network again before its next use. Once its last container is gone, `raftyard down` or the
+        user can remove it."""
+        self._found.clear()
 
     def _provided(self, wanted: DesiredReplica, name: str, network: Network) -> str:
         """Make sure that a network exists, and return its name in the engine."""

@@ -51,6 +51,18 @@ def test_addresses_of_other_machines_are_reserved(tmp_path: Path) -> None:
     assert asked.body["IPAM"]["Config"] == [expected]
 
 
+def test_a_network_that_was_removed_with_its_last_container_is_created_again(tmp_path: Path) -> None:
+    with FakeEngine(tmp_path) as engine:
+        engine.answers["GET /networks"] = 200, [{"Name": "shop_default", "Id": "of-compose", "Driver": "bridge"}]
+        runtime = engine.runtime()
+        runtime.remove(runtime.create(wanted()))
+        assert not engine.asked("POST /networks/create")
+
+        engine.answers["GET /networks"] = 200, []
+        runtime.create(wanted(task=2))
+        assert [asked.body["Name"] for asked in engine.asked("POST /networks/create")] == ["shop_default"]
+
+
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
