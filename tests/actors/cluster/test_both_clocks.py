@@ -61,6 +61,11 @@ def test_a_class_sent_as_a_request_is_refused(clocked: CheckedYard):
         assert refused.value.hint == "send an instance of it: ListClusters()"
 
 
+def nodes_of_web(yard: CheckedYard) -> list[str]:
+    """Ask the leader, because the picture has no services during an election, which a busy machine can cause."""
+    return list(yard.ask(DescribeService(service="web"))["load_distribution"])
+
+
 def services(yard: CheckedYard) -> dict[str, int]:
     return {service["name"]: service["placed"] for service in yard.picture()["services"]}
 
@@ -76,7 +81,7 @@ def test_a_leader_that_nobody_hears_is_replaced_with_its_replicas(clocked: Check
     old = clocked.picture()["leader"]
     clocked.cut(*clocked.outgoing(clocked.leader()))
     clocked.until(lambda: clocked.picture()["leader"] not in (None, old))
-    clocked.until(lambda: old not in clocked.picture()["services"][0]["load_distribution"])
+    clocked.until(lambda: old not in nodes_of_web(clocked))
     clocked.until(lambda: services(clocked) == {"web": 25})
     clocked.heal()
     clocked.until(lambda: [node["stats"].get("state") for node in clocked.picture()["nodes"]].count("FOLLOWER") == 4)
@@ -108,7 +113,7 @@ def test_a_drained_node_is_empty_when_its_replicas_run_elsewhere(clocked: Checke
     node = clocked.picture()["nodes"][0]["address"]
     answer = clocked.ask(UpdateNodeRequest(node=node, body={"availability": "drain", "drain": {"max_parallel": 2}}))
     assert (answer["availability"], answer["drain"]["max_parallel"]) == ("drain", 2)
-    clocked.until(lambda: node not in clocked.picture()["services"][0]["load_distribution"])
+    clocked.until(lambda: node not in nodes_of_web(clocked))
     clocked.until(lambda: services(clocked) == {"web": 25})
 
 
