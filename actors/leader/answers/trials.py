@@ -102,6 +102,7 @@ class _Survey:
             now_ms=self._source.now_ms,
             held_until_ms=0,
             has_check=service.spec.has_health_check,
+            has_listened=service.last_listened > 0,
             is_update=False,
             running_s=0.0,
             ready_s=self._measure_ready_s(service),

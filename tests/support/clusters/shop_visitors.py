@@ -42,6 +42,8 @@ def make_requests(address: Address, now_s: float, flaw: str, habit: str, age_s: 
             return [request("/"), *[request(path, status=0) for path in ("/.env", "/admin")]]
         case "failing webhook":
             return [request("/"), *[request("/hook", status=500) for _ in range(3)]]
+        case "flaky payments":
+            return [request("/"), request("/pay", status=502 if now_s % 1 < 0.25 else 200)]
         case "health pings":
             return [request("/"), *[Request(address, b"GET /healthz HTTP/1.1\r\n", now_s) for _ in range(3)]]
         case "cold starts":

@@ -49,6 +49,8 @@ class PlayedRelease:
         self.now_s = -min(600.0, max(125.0 if situation.rate < 10 else 50.0, 100 / (situation.rate or 1)))
         self._new_from_s = situation.listens_s if self._is_behind else STARTS_S
         self._old_until_s = {"stop-first": 1.0, "behind": 0.5}.get(situation.mode, math.inf)
+        if situation.is_worker:
+            self._new_from_s = self._old_until_s
         self._traffic, self._samples, self._pages = Traffic(), RequestSamples(), FrontPages(self)
         self._serving: list[int] = []
         self._open: list[_OpenRequest] = []
@@ -87,9 +89,10 @@ class PlayedRelease:
         old, new = [self._collect_responses(version) for version in (OLD, NEW)]
         if self._is_behind:
             trial["site"] = {"name": "nginx", "running_s": max(0.0, now_s - RUNS_S), "has_docker_networks": False}
-            listening_s, follows_failure = max(0.0, now_s - situation.listens_s), situation.follows_failure
+            trial["has_listened"] = not situation.is_worker
+            listening_s = 0.0 if situation.is_worker else max(0.0, now_s - situation.listens_s)
             return judge_behind_site(
-                trial, old.samples, began_s=now_s, listening_s=listening_s, follows_failure=follows_failure
+                trial, old.samples, began_s=now_s, listening_s=listening_s, follows_failure=situation.follows_failure
             )
         judgement = judge_trial(trial, old, new, began_s=now_s)
         self._is_page_judged = judgement.state in ("suspected", "in-doubt") and find_failing(new.pages) is not None

@@ -88,6 +88,8 @@ class Situation:
     """A database of the stack is replaced in the same release, and is back at this time."""
     uses_database: bool = True
     listens_s: float = 3
+    is_worker: bool = False
+    """Whether the service behind the site has never listened, so that its replacement interrupts no request."""
     gives_up_s: float = 30
     one_visitor: bool = False
     has_static_pages: bool = False
@@ -283,6 +285,7 @@ UNVISITED = [
     S("errors after a redirect", "bad", rate=0, old=(answer(status=302),), new=(ERRORS,)),
     S("errors, only pings arrive", "bad", rate=0, more=PINGS, new=(answer("page"),)),
     S("errors after the database is back", "bad", rate=0, database_s=40, new=(ERRORS,)),
+    S("a worker breaks its site, with visitors", "bad", mode="behind", is_worker=True, new=(ERRORS,)),
     S("the new backend breaks both", "down", rate=0, database_s=4, both=(answer(since=0.5),)),
 ]
 """Mostly without visitors, so the front page decides. The good ones have been rejected by designs that we tried."""
