@@ -1,5 +1,5 @@
 """Each part of one host breaks in each way while the real shop has visitors. `bash .ci/long broken-hosts` prints the
-table of benchmarks/README.md. RAFTYARD_FAULTS selects rows, such as `engine gone,disk full`."""
+times of detection and recovery. RAFTYARD_FAULTS selects rows, such as `engine gone,disk full`."""
 
 from __future__ import annotations
 
