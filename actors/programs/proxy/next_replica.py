@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, Protocol
 from .loop import Loop
 from .traffic import Traffic
 from .tunnel import Stream
-from .versions import VersionChoice, Versions
+from .versions import VersionChoice, Versions, shuffle_round
 
 Endpoint = tuple[str, int]
 
@@ -129,7 +129,10 @@ class PortReplicas:
         silent."""
         self._turn += 1
         if self.preferred and not tried:
-            chosen = self.preferred[self._turn % len(self.preferred)]
+            place = self._turn % len(self.preferred)
+            if place == 0 and self.versions.are_several:
+                self.preferred = shuffle_round(self.preferred)
+            chosen = self.preferred[place]
             if chosen.avoid_until <= self._loop.now and chosen.address not in self._silent:
                 return chosen
         answering = [candidate for candidate in self.current if candidate.address not in self._silent]
