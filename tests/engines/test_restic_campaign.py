@@ -6,6 +6,7 @@ RAFTYARD_SEED is the first seed of the longer runs. With RAFTYARD_CAMPAIGN=full,
 
 import os
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
 from backed_up_shop import BackedUpShop
@@ -31,9 +32,13 @@ LONGER = [pytest.param(*case, marks=pytest.mark.release("backups")) for case in 
 
 
 @pytest.mark.parametrize(("kind", "seed"), [*[pytest.param(*case, id=f"{case[0]}-ci") for case in IN_CI], *LONGER])
-def test_every_success_of_a_backup_is_true(kind: str, seed: int, tmp_path: Path) -> None:
+def test_every_success_of_a_backup_is_true(kind: str, seed: int) -> None:
     docker = engine_socket("docker")  # Its namespaces also hold the disks that this mounts.
     history = draw_history(seed)
     print(history._replace(rounds=()))
-    with BackedUpShop(tmp_path, history, docker if kind == "docker" else "") as shop:
+    with (
+        # The engines of .ci/newest-engines only see new mounts in their own folder.
+        TemporaryDirectory(dir=os.environ["RAFTYARD_ENGINES"]) as folder,
+        BackedUpShop(Path(folder), history, docker if kind == "docker" else "") as shop,
+    ):
         BackupPlayer(shop).play()
