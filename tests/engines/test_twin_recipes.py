@@ -36,7 +36,7 @@ from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.release("twin"), pytest.mark.compose, pytest.mark.timeout(600)]
 
-KEEPS_SERVING = "leaves the previous one serving"
+KEEPS_SERVING = "the previous release keeps serving"
 NOT_REPEATED = "An unchanged job does not run again"
 
 
