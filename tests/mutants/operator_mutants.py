@@ -112,7 +112,7 @@ REVERTED_FIXES: dict[str, Mutant] = {
         "has_unopened_port", "if not spec.domains or", "if True or", found_in(318),
     ),
     "succeeds although a new database has never listened": (
-        "is_new_database", "return service.is_first_start and", "return False and", found_in(596),
+        "is_new_database", "return service.is_first_start and", "return False and", found_in(1287),
     ),
     "stops an application in the middle of its migration": (
         "let_finish", "if not self._table", "if True or not self._table", found_in(410),
