@@ -16,6 +16,7 @@ from waiting import until
 from raftyard.actors.runtimes.containers.client.api import EngineApi
 from raftyard.actors.runtimes.containers.copies import container
 from raftyard.actors.runtimes.containers.copies.leftovers import describe_left_pools
+from raftyard.actors.runtimes.containers.copies.program import PoolProgram
 from raftyard.actors.runtimes.containers.copies.requirements import find_obstacle
 from raftyard.actors.runtimes.interface import EngineConflict, EngineRefused
 from raftyard.actors.runtimes.leftovers import remove_unused
@@ -90,6 +91,21 @@ def test_a_volume_enters_and_leaves_a_pool_unchanged_and_nothing_remains(host: P
     host.pools.release(POOL)
     assert (shell(host.data(), DESCRIBE), host.inspect()["Labels"]) == (before, {"a": "b"})
     assert host.pools.read_notes() == {} and not data.parents[4].exists()
+    assert host.container not in host.docker("ps", "--all")
+
+
+def test_a_replica_that_starts_while_its_pool_is_released_leaves_no_container(host: PoolHost, monkeypatch) -> None:
+    host.pools.reserve(POOL, 0)
+
+    def release_meanwhile() -> str:
+        monkeypatch.undo()
+        host.pools.release(POOL)
+        return ""
+
+    # A start calls this after it has listed the pools, and before it asks one of them.
+    monkeypatch.setattr(PoolProgram, "find_obstacle", lambda _: release_meanwhile())
+    assert run(host, "echo started") == ["started"]
+    assert host.pools.read_notes() == {}
     assert host.container not in host.docker("ps", "--all")
 
 

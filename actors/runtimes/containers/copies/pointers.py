@@ -24,9 +24,13 @@ class Pointers:
         self._locks: dict[str, RLock] = {}
         self._changing: set[str] = set()
 
+    def lock(self, pool: str) -> RLock:
+        """Return the lock that is held while a pool's pointers are updated, and while the pool is released."""
+        return self._locks.setdefault(pool, RLock())
+
     def update(self, pool: str) -> tuple[Description, dict[str, Exception]]:
         """Create missing pointers, and remove dangling ones. Return the pool, and why volumes cannot be used."""
-        with self._lock(pool):
+        with self.lock(pool):
             description = self._program.describe(pool)
             pointers = self._list_pointers(pool)
             for name in pointers:
@@ -54,14 +58,14 @@ class Pointers:
     def changing(self, pool: str, name: str) -> Iterator[None]:
         """Block `update` and new replicas from using a volume while it is being changed. After a failure, its pointer
         is restored."""
-        with self._lock(pool):
+        with self.lock(pool):
             if name in self._changing:
                 raise _being_changed(name)
             self._changing.add(name)
         try:
             yield
         finally:
-            with self._lock(pool), suppress(EngineAway, EngineRefused):
+            with self.lock(pool), suppress(EngineAway, EngineRefused):
                 self._changing.remove(name)
                 self.update(pool)
 
@@ -118,9 +122,6 @@ class Pointers:
         if self.pool_of(created) != pool:
             raise name_taken(name)
         self._program.ask("sync_ordinary", pool)
-
-    def _lock(self, pool: str) -> RLock:
-        return self._locks.setdefault(pool, RLock())
 
 
 def is_convertible(volume: Volume) -> bool:

@@ -86,16 +86,17 @@ class ContainerPools:
         return self._program.begin("receive", pool, snapshot)
 
     def release(self, pool: str) -> None:
-        if self._may_exist(pool):
-            self._program.ask("release", pool)
-            self._pointers.update(pool)
-            remaining = self._program.ask("list_pools", pool)
-            if pool in remaining:
-                return
-            if not remaining and self._notes.list_names() == [pool]:
-                self._program.end()
-        if pool in self._notes.list_names():
-            self._notes.delete_note(pool)
+        with self._pointers.lock(pool):
+            if self._may_exist(pool):
+                self._program.ask("release", pool)
+                self._pointers.update(pool)
+                remaining = self._program.ask("list_pools", pool)
+                if pool in remaining:
+                    return
+                if not remaining and self._notes.list_names() == [pool]:
+                    self._program.end()
+            if pool in self._notes.list_names():
+                self._notes.delete_note(pool)
 
     def _may_exist(self, pool: str) -> bool:
         return pool in self._notes.list_names() and not self._program.find_obstacle()

@@ -26,7 +26,7 @@ class PoolVolumes:
         for pool in self._list_pools():
             is_own = pool == wanted.stack and not self._program.find_obstacle()
             if is_own or not self._glance(pool).volumes.keys().isdisjoint(names):
-                new += [name for name, entry in self._pointers.require(pool, names).volumes.items() if entry.is_new]
+                new += [name for name, entry in self._require(pool, names).volumes.items() if entry.is_new]
         return tuple(new)
 
     def provide(self, name: str) -> None:
@@ -71,6 +71,11 @@ class PoolVolumes:
                 if name in self._program.describe(pool).volumes:
                     self._program.ask("remove_volume", pool, name, wait_s=MAX_COPY_S)
         return bool(pool)
+
+    def _require(self, pool: str, names: list[str]) -> Description:
+        """Like `Pointers.require`, unless the pool has just been released. Asking would start its program again."""
+        with self._pointers.lock(pool):
+            return self._pointers.require(pool, names) if pool in self._list_pools() else Description()
 
     def _find_pool(self, name: str) -> str:
         holder = next((pool for pool in self._list_pools() if name in self._glance(pool).volumes), "")
