@@ -72,8 +72,12 @@ class Server:
         host: str = "127.0.0.1",
         threads: int = 8,
         certificate: ServerCertificate | None = None,
+        *,
+        join_app: Callable[[float], None] | None = None,
     ) -> None:
         self.host = host
+        self._join_app = join_app
+        """Waits at most this many seconds for the application's own threads, once all connections are closed."""
         self._certificate = certificate
         self.app = app
         self._threads = threads
@@ -160,6 +164,8 @@ class Server:
             else:
                 thing.close()
         self._loop.close()
+        if self._join_app is not None:
+            self._join_app(IDLE_THREADS_END_S)
 
     def _run(self) -> None:
         while not self._has_ended:

@@ -133,6 +133,7 @@ class Watchers:
         self._lock = Lock()
         self._woken = Flag()
         self._is_running = False
+        self._thread: Thread | None = None
         # Many clients are at the same position and request the same events, so these are read and encoded once per
         # round.
         self._said: dict[tuple[int, EventFilter], tuple[Batch, bytes]] = {}
@@ -147,13 +148,21 @@ class Watchers:
             self._watching[watcher] = None
             if not self._is_running:
                 self._is_running = True
-                Thread(target=self._run, name="raftyard-events", daemon=True).start()
+                self._thread = Thread(target=self._run, name="raftyard-events", daemon=True)
+                self._thread.start()
         self._woken.set()
 
     def remove(self, watcher: Watcher) -> None:
         with self._lock:
             self._watching.pop(watcher, None)
         self._woken.set()
+
+    def join(self, timeout_s: float) -> None:
+        """Wait for the thread, which ends after its last client."""
+        with self._lock:
+            thread = self._thread
+        if thread is not None:
+            thread.join(timeout_s)
 
     def wake(self) -> None:
         self._woken.set()
