@@ -11,9 +11,12 @@ _MAX_FAILED_PROBES = 2
 
 
 class Resolvers:
-    """Watches the engine's resolvers. A single failed name says nothing about them, so it only triggers a `probe`,
-    which returns whether any of these `servers` works. Resolvers that have never worked are not reported, because the
-    machine may have none."""
+    """Watches the engine's resolvers with `probe`, which returns whether one of these `servers` works. Resolvers that
+    have never passed a probe are not reported, because the machine may have none.
+
+    The result for a single name only triggers a probe. A name can fail although the resolvers work, and the engine
+    answers for its own containers although they do not.
+    """
 
     def __init__(self, servers: tuple[str, ...], probe: Callable[[str], bool]) -> None:
         self._servers = servers
@@ -31,9 +34,8 @@ class Resolvers:
         if server not in self._servers:
             return
         if has_answered:
-            self._has_worked = True
             self._failed_probes = 0
-        elif self._has_worked:
+        if has_answered != self._has_worked:
             self._is_doubted.set()
 
     def probe_servers(self) -> bool:
@@ -46,7 +48,7 @@ class Resolvers:
         return not (self._has_worked and self._failed_probes)
 
     def watch_forever(self) -> None:
-        """Probe the servers at the start, and again after each failed request until they work."""
+        """Probe the servers at the start, after each unexpected result, and for as long as they are missed."""
         while True:
             is_well = self.probe_servers()
             time.sleep(_AGAIN_S)

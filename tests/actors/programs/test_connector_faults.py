@@ -77,6 +77,29 @@ def test_resolvers_are_missed_once_they_have_worked_and_fail_two_probes() -> Non
     assert not resolvers.are_silent
 
 
+def test_resolvers_are_not_missed_if_only_the_engine_has_answered_for_a_container() -> None:
+    resolvers = Resolvers(("engine",), lambda server: False)
+    resolvers.note_result("engine", has_answered=True)
+    resolvers.note_result("engine", has_answered=False)
+    assert [resolvers.probe_servers() for _ in range(3)] == [True] * 3
+    assert not resolvers.are_silent
+
+
+def test_resolvers_that_start_late_are_probed_after_their_first_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("raftyard.actors.programs.connector.resolvers._AGAIN_S", 0)
+    results, probed = [True, False], Semaphore(0)
+
+    def probe(server: str) -> bool:
+        probed.release()
+        return results.pop()
+
+    resolvers = Resolvers(("engine",), probe)
+    Thread(target=resolvers.watch_forever, daemon=True).start()
+    assert probed.acquire(timeout=30)
+    resolvers.note_result("engine", has_answered=True)
+    assert probed.acquire(timeout=30)
+
+
 @pytest.mark.parametrize(
     ("second", "third", "cut_off"),
     [
