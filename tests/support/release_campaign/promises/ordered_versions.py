@@ -113,6 +113,6 @@ class VersionsWaitForTheirNeeds(PromiseChecker):
         runs = self._list_runs(service, demand)
         program = self.world.find_program(service, demand.change.wanted.images[service])
         if role_of(service) not in JOBS:
-            was_too_slow = program.is_risky and any(not run.is_running for run in runs)
+            was_too_slow = program.is_risky and any(run.ended_s < run.ready_s for run in runs)
             return was_too_slow or not program.is_sound
         return program.flaw == "missing" or any(not run.is_running and not run.has_completed for run in runs)
