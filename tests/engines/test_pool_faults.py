@@ -90,6 +90,11 @@ class SmallHost(PoolHost):
         self.power_on()
         return has_ended
 
+    def trim(self, folder: Path) -> str:
+        """Return the errors of fstrim. It resolves its path, so it has to run inside the machine."""
+        command = self._machine.inside("fstrim", str(folder).removeprefix(self.root))
+        return subprocess.run(command, stderr=subprocess.PIPE, text=True, check=False).stderr
+
     def free_mib(self) -> int:
         return shutil.disk_usage(self.disk).free >> 20
 
@@ -184,7 +189,7 @@ def test_a_pool_gives_freed_space_back_and_keeps_its_data(host: SmallHost) -> No
 
 def test_a_full_disk_costs_snapshots_but_no_writes(host: SmallHost) -> None:
     data = host.become_source()
-    subprocess.run(["fstrim", data], check=False)
+    assert "not supported" in host.trim(data)
     assert host.file().stat().st_blocks * 512 >= host.file().stat().st_size
     write = "dd if=/dev/zero of=file bs=1M count=1100 conv=notrunc oflag=dsync"
     shell(data, write)

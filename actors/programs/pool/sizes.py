@@ -45,6 +45,21 @@ def plan_size(size_mib: int, used_mib: int, disk: Disk, assigned_mib: int = 0, e
     return size_mib + step_mib // MIN_STEP_MIB * MIN_STEP_MIB
 
 
+def is_nearly_full(size_mib: int, taken_mib: int, disk: Disk, assigned_mib: int) -> bool:
+    """Check whether a pool has little room for data, even if it grows as far as its disk allows.
+
+    Data cannot count on the last unassigned space, because btrfs can give a whole chunk to metadata at any moment.
+    """
+    largest_mib = size_mib + disk.spare_mib
+    at_risk_mib = min(largest_mib - assigned_mib, _find_metadata_chunk_mib(largest_mib))
+    return largest_mib - taken_mib - at_risk_mib < disk.headroom_mib // 2
+
+
+def _find_metadata_chunk_mib(size_mib: int) -> int:
+    """See `calc_chunk_size` and `init_alloc_chunk_ctl_policy_regular` in Linux's fs/btrfs."""
+    return min(size_mib // 10, 1024 if size_mib > 50 * 1024 else 256)
+
+
 def plan_smaller_size(size_mib: int, peak_mib: int, disk: Disk, assigned_mib: int, empty_metadata_mib: int) -> int:
     """Return the next, smaller size of a pool whose data has stayed below `peak_mib`. The pool keeps the size that it
     would grow to on an empty disk, so that it does not grow again at once. Each step is small, because the pool cannot

@@ -15,7 +15,7 @@ from threading import Lock
 from uuid import UUID
 
 from .loop_device import update_capacity
-from .sizes import MIN_POOL_MIB, Disk, plan_size, plan_smaller_size
+from .sizes import MIN_POOL_MIB, Disk, is_nearly_full, plan_size, plan_smaller_size
 from .system import MIB, Refused, opened, read_ioctl, run, sync_file, sync_file_system
 
 _FS_INFO = 0x8400941F
@@ -103,8 +103,9 @@ class Space:
 
     def is_short(self) -> bool:
         """Check whether the pool is nearly full, and its disk, too."""
-        disk = measure_disk(self._file)
-        return self.free_mib() + disk.spare_mib < disk.headroom_mib // 2
+        size_mib = measure_disk(self._mount).total_mib
+        assigned_mib, _ = self._measure_chunks()
+        return is_nearly_full(size_mib, self._taken_mib(), measure_disk(self._file), assigned_mib)
 
     def reserve(self, data_mib: int) -> None:
         """Grow for this much data in all. Raises Refused, without growing, if it cannot fit."""

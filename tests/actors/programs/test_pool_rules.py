@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.actors.programs.pool.sizes import Disk, plan_size, plan_smaller_size
+from raftyard.actors.programs.pool.sizes import Disk, is_nearly_full, plan_size, plan_smaller_size
 from raftyard.actors.runtimes.containers.copies import requirements
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
@@ -27,6 +27,21 @@ SERVICES = (("plain", ServiceSpec()), ("copied", ServiceSpec(copies=2)))
 )
 def test_a_pool_grows_as_its_disk_allows(size: int, used: int, assigned: int, free: int, planned: int) -> None:
     assert plan_size(size, used, Disk(free, 100_000), assigned) == planned
+
+
+@pytest.mark.parametrize(
+    ("size", "taken", "assigned", "disk", "is_full"),
+    [
+        pytest.param(1824, 1500, 1680, Disk(100, 2000), False, id="room-in-the-chunks-of-data"),
+        pytest.param(1824, 1600, 1680, Disk(100, 2000), True, id="metadata-may-take-the-rest"),
+        pytest.param(1824, 1600, 1824, Disk(100, 2000), False, id="data-has-taken-the-rest"),
+        pytest.param(1824, 1600, 1680, Disk(400, 2000), False, id="can-still-grow"),
+        pytest.param(40_000, 39_000, 39_000, Disk(1024, 100_000), False, id="small-chunks"),
+        pytest.param(90_000, 89_000, 89_000, Disk(1024, 100_000), True, id="large-chunks"),
+    ],
+)
+def test_a_pool_is_nearly_full_before_metadata_can_take_its_last_space(size, taken, assigned, disk, is_full) -> None:
+    assert is_nearly_full(size, taken, disk, assigned) == is_full
 
 
 @pytest.mark.parametrize(
