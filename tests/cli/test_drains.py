@@ -54,6 +54,19 @@ def test_it_names_what_stays_and_a_majority_that_would_be_lost(served) -> None:
     assert served.client.service("db")["running"] == 1
 
 
+def test_it_says_why_a_stack_with_copies_stays() -> None:
+    stack = {"x-raftyard": {"copies": 2}, "services": {"db": {"image": "db", "volumes": ["data:/data"]}}}
+    with Simulation(hosts=2, always=()) as sim, serve_simulation(sim) as served:
+        sim.deploy(stack | {"volumes": {"data": {}}}, name="shop", within="2m")
+        sim.wait("30s")
+        [home] = sim.view.service("shop_db").on
+        served.run("node", "drain", "node_1" if home == "node_0" else "node_0", "--wait")
+
+        printed = served.run("node", "drain", home, "--wait").output
+
+    assert "shop_db, which stays with its data, and will wait for this host unless a copy is ready by then (" in printed
+
+
 def test_it_fails_for_a_node_that_is_down(served) -> None:
     served.sim.lose("node_2")
     served.sim.wait("15s")

@@ -108,7 +108,9 @@ def reboot_server(shop: Shop, address: str, *, is_drained: bool) -> None:
     shop.wait_for_order(*others)
     began_ns = time.time_ns()
     if is_drained:
-        cluster.type(others[0], f"raftyard node drain {name} --wait")
+        drain = f"raftyard node drain {name} --wait"
+        if "unless a copy is ready" in cluster.type(others[0], drain):  # The host of the copy has only just returned.
+            until(lambda: "can be rebooted" in cluster.type(others[0], drain), PATIENCE_S)
         assert not cluster.list_replicas(address, "shop_db")
     stopping_s = time.monotonic()
     cluster.machines[address].shut_down()
