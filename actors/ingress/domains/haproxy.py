@@ -186,26 +186,33 @@ class HAProxy:
     def _change_certificates(self, certificates: Mapping[str, str]) -> dict[str, str]:
         """Change the certificates for new connections, without closing open ones. Returns the reason for each
         certificate that HAProxy refuses."""
-        listed = {line.partition(" ")[0]: line for line in self._read(CERTIFICATES).splitlines()}
+        loaded = self._list_loaded_files()
         refused = {}
         for domain, pem in certificates.items():
             file = _file_of(domain)
-            if file in listed and self._read(file) == pem:
+            if file in loaded and self._read(file) == pem:
                 continue
-            if reason := self._load(domain, pem, is_new=file not in listed):
+            if reason := self._load(domain, pem, is_new=file not in loaded):
                 refused[domain] = reason
                 continue
             self._write(file, pem)
-            if file not in listed:
-                listed[file] = _line_of(domain)
-                self._write_list(listed.values())
+            loaded.add(file)
         needed = {_file_of(domain) for domain in certificates}
-        for file in [file for file in listed if file not in needed]:
+        for file in sorted(loaded - needed):
             self._unload(file)
-            (self._folder / file).unlink(missing_ok=True)
-            del listed[file]
-            self._write_list(listed.values())
+        served = [domain for domain in certificates if _file_of(domain) in loaded]
+        self._delete_other_certificates(served)
+        self._write_list(served)
         return refused
+
+    def _list_loaded_files(self) -> set[str]:
+        """Ask the process which certificates it serves. The list on the disk is only for its next start, and is
+        outdated if a change was interrupted."""
+        answer = self._ask(f"show ssl crt-list {CERTIFICATES}")
+        heading, _, lines = answer.partition("\n")
+        if heading != f"# {CERTIFICATES}":
+            raise WebServerAway(f"HAProxy does not list its certificates: {_shortened(answer)}")
+        return {line.partition(" ")[0] for line in lines.splitlines()}
 
     def _load(self, domain: str, pem: str, *, is_new: bool) -> str:
         """Load a certificate, and return the reason if HAProxy refuses it. The domain then keeps its previous
@@ -258,11 +265,10 @@ class HAProxy:
         """Start HAProxy, leaving out any certificates that keep it from starting. Returns why it refused them."""
         for domain, pem in certificates.items():
             self._write(_file_of(domain), pem)
-        before = self._read(CERTIFICATES)
         refused = dict[str, str]()
         while True:
             accepted = [domain for domain in certificates if domain not in refused]
-            self._write_list(map(_line_of, accepted))
+            self._write_list(accepted)
             self._daemon.log.unlink(missing_ok=True)
             try:
                 self._start(config)
@@ -271,14 +277,11 @@ class HAProxy:
                 alerts = _alerts(self._read(self._daemon.log.name))
                 named = {name: alert for alert in alerts for name in accepted if f"'{_file_of(name)}'" in alert}
                 if not named:
-                    self._write(CERTIFICATES, before)  # A process that still runs has these.
                     raise
                 for domain, alert in named.items():
                     same = [name for name in accepted if certificates[name] == certificates[domain]]
                     refused |= dict.fromkeys(same, _refusal(alert, _file_of(domain)))
-        needed = {_file_of(domain) for domain in accepted}
-        for file in [file for file in self._folder.glob("*.pem") if file.name not in needed]:
-            file.unlink()
+        self._delete_other_certificates(accepted)
         return refused
 
     def _start(self, config: str) -> None:
@@ -376,11 +379,16 @@ class HAProxy:
             return ""
 
     def _write(self, name: str, text: str) -> None:
-        if not text or self._read(name) != text:
+        if self._read(name) != text or not (self._folder / name).exists():
             replace_file(self._folder / name, text.encode())
 
-    def _write_list(self, lines: Iterable[str]) -> None:
-        self._write(CERTIFICATES, "".join(f"{line}\n" for line in lines))
+    def _write_list(self, domains: Iterable[str]) -> None:
+        self._write(CERTIFICATES, "".join(f"{_line_of(domain)}\n" for domain in domains))
+
+    def _delete_other_certificates(self, domains: Iterable[str]) -> None:
+        needed = {_file_of(domain) for domain in domains}
+        for file in [file for file in self._folder.glob("*.pem") if file.name not in needed]:
+            file.unlink()
 
 
 def _file_of(domain: str) -> str:

@@ -9,9 +9,10 @@ import signal
 import socket
 import ssl
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from http.client import HTTPResponse
+from itertools import count
 from pathlib import Path
 from threading import Thread
 
@@ -79,6 +80,38 @@ class Server:
 
     def browser(self, domain: str, port: int = 0) -> Browser:
         return Browser(port or self.https_port, domain, without_key(AUTHORITY))
+
+    def has_certificate(self, domain: str) -> bool:
+        try:
+            return bool(self.browser(domain).serial())
+        except ssl.SSLError:
+            return False
+
+
+class Killed(BaseException):
+    """Ends a call as the death of the program would."""
+
+
+def killing_after(commands: int) -> Callable[[], None]:
+    sent = count(1)
+
+    def kill_when_due() -> None:
+        if next(sent) >= commands:
+            raise Killed
+
+    return kill_when_due
+
+
+def after_each_command(program: HAProxy, action: Callable[[], None]) -> HAProxy:
+    ask = program._ask
+
+    def ask_and_act(*arguments: str) -> str:
+        answer = ask(*arguments)
+        action()
+        return answer
+
+    program._ask = ask_and_act
+    return program
 
 
 def require_ipv6() -> None:
@@ -158,6 +191,29 @@ def test_open_connections_survive_new_domains_and_certificates(server: Server) -
     assert browser.get("/")[0] == 404
     with pytest.raises(ssl.SSLError):
         server.browser("a.test")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("wanted", [{"b.test": B}, {"a.test": A, "b.test": B}], ids=["same", "removed-one-returns"])
+def test_the_program_can_be_killed_at_each_step_of_a_change_of_certificates(server: Server, wanted: dict) -> None:
+    def assert_no_gap() -> None:
+        assert all(server.has_certificate(domain) for domain in answering), commands
+
+    routes = (Upstream("web").at("a.test"), Upstream("web").at("b.test"))
+    for commands in count(1):
+        server.program.serve(routes, {"a.test": A})
+        with suppress(Killed):
+            after_each_command(server.restarted(), killing_after(commands)).serve(routes, {"b.test": B})
+            break
+        answering = [domain for domain in wanted if server.has_certificate(domain)]
+
+        assert not after_each_command(server.restarted(), assert_no_gap).serve(routes, wanted)
+
+        assert [domain for domain in ("a.test", "b.test") if server.has_certificate(domain)] == [*wanted]
+        files = sorted(file.name for file in (server.folder / ".domains").glob("*.pem"))
+        listed = (server.folder / ".domains/certificates").read_text().splitlines()
+        assert sorted(listed) == [f"{file} {domain}" for file, domain in zip(files, wanted, strict=True)]
+    assert commands > 8
 
 
 @pytest.mark.slow
