@@ -11,6 +11,7 @@ from typing import Any
 
 from .conversions import Conversions
 from .loop_device import attached, remove_device
+from .sizes import Room
 from .snapshots import Snapshots
 from .space import Space
 from .system import MIB, Refused, run
@@ -51,7 +52,8 @@ class Pool:
         self.copying = Lock()
         """Held while the data of entries is copied or deleted, which can take a long time."""
         self._failure = ""
-        self._drop_below_mib: int | None = None
+        self._room_at_snapshot: Room | None = None
+        """The room when the first snapshot was taken, if the pool has been short of space ever since."""
         self._is_closed = False
         self._wake_up = Event()
         self._watcher = Thread(target=self._watch_space, daemon=True)
@@ -94,7 +96,7 @@ class Pool:
             raise Refused("the pool has no live data")
         if not self.snapshots.names():
             # A full pool has to keep a snapshot that costs little, or its data could never leave this host.
-            self._drop_below_mib = self.space.free_mib() // 2
+            self._room_at_snapshot = self.space.measure_room()
         self.snapshots.take(self.trees.live, name)
 
     def close(self) -> None:
@@ -146,9 +148,10 @@ class Pool:
         except (OSError, Refused) as error:
             _log.warning("cannot shrink pool=%s reason=%s", self._folder.name, error)
         if not self.space.is_short():
-            self._drop_below_mib = None
+            self._room_at_snapshot = None
             return
-        is_urgent = self._drop_below_mib is None or self.space.free_mib() < self._drop_below_mib
+        earlier = self._room_at_snapshot
+        is_urgent = earlier is None or self.space.measure_room().has_halved_since(earlier)
         if is_urgent and self.trees.live.exists() and (names := self.snapshots.names()):
             _log.warning("the disk is full, so snapshots are deleted pool=%s", self._folder.name)
             self.snapshots.delete(names)

@@ -31,6 +31,20 @@ class Disk(NamedTuple):
         return max(MIN_POOL_MIB, min(self.total_mib // 16, 1024))
 
 
+class Room(NamedTuple):
+    """The space that is left for data in a pool, if it grows as far as its disk allows."""
+
+    free_mib: int
+    certain_mib: int
+    """What remains if btrfs assigns another chunk to metadata, which it can do at any moment."""
+
+    def is_short(self, disk: Disk) -> bool:
+        return self.certain_mib < disk.headroom_mib // 2
+
+    def has_halved_since(self, earlier: Room) -> bool:
+        return self.free_mib < earlier.free_mib // 2 or self.certain_mib < earlier.certain_mib // 2
+
+
 def plan_size(size_mib: int, used_mib: int, disk: Disk, assigned_mib: int = 0, empty_metadata_mib: int = 0) -> int:
     """Return the next size of a pool. Snapshots keep overwritten data, so the goal is twice the size of the data.
 
@@ -45,14 +59,11 @@ def plan_size(size_mib: int, used_mib: int, disk: Disk, assigned_mib: int = 0, e
     return size_mib + step_mib // MIN_STEP_MIB * MIN_STEP_MIB
 
 
-def is_nearly_full(size_mib: int, taken_mib: int, disk: Disk, assigned_mib: int) -> bool:
-    """Check whether a pool has little room for data, even if it grows as far as its disk allows.
-
-    Data cannot count on the last unassigned space, because btrfs can give a whole chunk to metadata at any moment.
-    """
-    largest_mib = size_mib + disk.spare_mib
+def find_room(size_mib: int, taken_mib: int, disk: Disk, assigned_mib: int) -> Room:
+    largest_mib = size_mib + disk.spare_mib // MIN_STEP_MIB * MIN_STEP_MIB
+    free_mib = largest_mib - taken_mib
     at_risk_mib = min(largest_mib - assigned_mib, _find_metadata_chunk_mib(largest_mib))
-    return largest_mib - taken_mib - at_risk_mib < disk.headroom_mib // 2
+    return Room(free_mib, max(0, free_mib - at_risk_mib))
 
 
 def _find_metadata_chunk_mib(size_mib: int) -> int:

@@ -15,7 +15,7 @@ from threading import Lock
 from uuid import UUID
 
 from .loop_device import update_capacity
-from .sizes import MIN_POOL_MIB, Disk, is_nearly_full, plan_size, plan_smaller_size
+from .sizes import MIN_POOL_MIB, Disk, Room, find_room, plan_size, plan_smaller_size
 from .system import MIB, Refused, opened, read_ioctl, run, sync_file, sync_file_system
 
 _FS_INFO = 0x8400941F
@@ -98,14 +98,14 @@ class Space:
         """Return the size of all data. Unlike `statvfs`, this includes what is still in the page cache."""
         return self._sum_mib("data/bytes_used", "data/bytes_may_use", "data/bytes_reserved", "data/bytes_pinned")
 
-    def free_mib(self) -> int:
-        return measure_disk(self._mount).total_mib - self._taken_mib()
+    def measure_room(self) -> Room:
+        size_mib = measure_disk(self._mount).total_mib
+        assigned_mib, _ = self._measure_chunks()
+        return find_room(size_mib, self._taken_mib(), measure_disk(self._file), assigned_mib)
 
     def is_short(self) -> bool:
         """Check whether the pool is nearly full, and its disk, too."""
-        size_mib = measure_disk(self._mount).total_mib
-        assigned_mib, _ = self._measure_chunks()
-        return is_nearly_full(size_mib, self._taken_mib(), measure_disk(self._file), assigned_mib)
+        return self.measure_room().is_short(measure_disk(self._file))
 
     def reserve(self, data_mib: int) -> None:
         """Grow for this much data in all. Raises Refused, without growing, if it cannot fit."""

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.actors.programs.pool.sizes import Disk, is_nearly_full, plan_size, plan_smaller_size
+from raftyard.actors.programs.pool.sizes import Disk, find_room, plan_size, plan_smaller_size
 from raftyard.actors.runtimes.containers.copies import requirements
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
@@ -41,7 +41,22 @@ def test_a_pool_grows_as_its_disk_allows(size: int, used: int, assigned: int, fr
     ],
 )
 def test_a_pool_is_nearly_full_before_metadata_can_take_its_last_space(size, taken, assigned, disk, is_full) -> None:
-    assert is_nearly_full(size, taken, disk, assigned) == is_full
+    assert find_room(size, taken, disk, assigned).is_short(disk) == is_full
+
+
+@pytest.mark.parametrize(
+    ("earlier", "later", "has_halved"),
+    [
+        pytest.param((89_300, 89_700), (89_400, 89_700), False, id="few-writes"),
+        pytest.param((89_300, 89_700), (89_510, 89_700), True, id="half-of-the-chunks-of-data"),
+        pytest.param((89_700, 89_690), (89_710, 89_690), False, id="nothing-was-certain"),
+        pytest.param((89_700, 89_690), (90_000, 90_000), True, id="metadata-took-the-rest"),
+        pytest.param((89_980, 90_000), (89_995, 90_000), True, id="the-disk-has-less-than-a-step"),
+    ],
+)
+def test_a_snapshot_in_a_full_pool_may_cost_half_of_the_room(earlier, later, has_halved) -> None:
+    before, after = (find_room(90_000, taken, Disk(1054, 100_000), assigned) for taken, assigned in (earlier, later))
+    assert after.has_halved_since(before) == has_halved
 
 
 @pytest.mark.parametrize(
