@@ -68,6 +68,8 @@ class DrainReason(TypedDict):
     names: list[str]
     """The services, nodes, zones or domains that it is about."""
     sentence: str
+    reason: NotRequired[str]
+    """Why no copy can take over, if a service with copies stays with its `data`."""
 
 
 class NodeDrain(TypedDict):

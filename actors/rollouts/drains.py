@@ -130,10 +130,11 @@ def _list_remaining(drain: Drain, facts: DrainProgress, ignored: Collection[str]
     for name in _staying_services(facts):
         if reason := facts.get("taken_over", {}).get(name):
             yield {"kind": "takeover", "names": [name], "sentence": f"{name} stays on this host: {reason}"}
-            continue
-        why = facts.get("copied", {}).get(name)
-        waits = f", and will wait for this host unless a copy is ready by then ({why})" if why else ""
-        yield {"kind": "data", "names": [name], "sentence": f"{name} stays with its data{waits}"}
+        elif reason := facts.get("copied", {}).get(name):
+            sentence = f"{name} stays with its data until a copy can take over ({reason})"
+            yield {"kind": "data", "names": [name], "sentence": sentence, "reason": reason}
+        else:
+            yield {"kind": "data", "names": [name], "sentence": f"{name} stays with its data"}
     for member in facts["members"]:
         name = member["service"]
         if member["role"] == "primary":

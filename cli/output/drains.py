@@ -21,11 +21,10 @@ if TYPE_CHECKING:
     from raftyard.actors.responses import NodeDrain
 
 _STOPPED_BY_REBOOT = {
-    "data": "{names}, which {rest}; to move it, add --move-volumes",
-    "primary": "the primary of {names}, which stays because the hosts of its standbys are drained, too",
-    "neighbours": "the replicas of {names}, on the same machine",
+    "data": "{}, which stays with its data; to move it, add --move-volumes",
+    "primary": "the primary of {}, which stays because the hosts of its standbys are drained, too",
+    "neighbours": "the replicas of {}, on the same machine",
 }
-"""`rest` is the server's sentence after the names. For a stack with copies, it says why none can take over."""
 
 
 @interruptible("no longer waiting; the drain continues")
@@ -58,6 +57,6 @@ def _report_node(node: NodeDrain) -> None:
         click.echo(f"{_label(node)} is drained, but a reboot would stop:")
     for reason in sorted(node["remaining"], key=lambda reason: reason["kind"] not in _STOPPED_BY_REBOOT):
         line = _STOPPED_BY_REBOOT.get(reason["kind"])
-        names = some(reason["names"])
-        rest = reason["sentence"].removeprefix(f"{names} ")
-        click.echo(printable(f"  {line.format(names=names, rest=rest)}" if line else sentence(reason["sentence"])))
+        click.echo(printable(f"  {line.format(some(reason['names']))}" if line else sentence(reason["sentence"])))
+        if why := reason.get("reason"):
+            click.echo(printable(f"    no copy can take over yet: {why}"))

@@ -60,11 +60,12 @@ def test_it_says_why_a_stack_with_copies_stays() -> None:
         sim.deploy(stack | {"volumes": {"data": {}}}, name="shop", within="2m")
         sim.wait("30s")
         [home] = sim.view.service("shop_db").on
-        served.run("node", "drain", "node_1" if home == "node_0" else "node_0", "--wait")
+        other = "node_1" if home == "node_0" else "node_0"
+        served.run("node", "drain", other, "--wait")
 
         printed = served.run("node", "drain", home, "--wait").output
 
-    assert "shop_db, which stays with its data, and will wait for this host unless a copy is ready by then (" in printed
+    assert f"add --move-volumes\n    no copy can take over yet: {other} is being drained\n" in printed
 
 
 def test_it_fails_for_a_node_that_is_down(served) -> None:

@@ -109,7 +109,7 @@ def reboot_server(shop: Shop, address: str, *, is_drained: bool) -> None:
     began_ns = time.time_ns()
     if is_drained:
         drain = f"raftyard node drain {name} --wait"
-        if "unless a copy is ready" in cluster.type(others[0], drain):  # The host of the copy has only just returned.
+        if "no copy can take over" in cluster.type(others[0], drain):  # The host of the copy has only just returned.
             until(lambda: "can be rebooted" in cluster.type(others[0], drain), PATIENCE_S)
         assert not cluster.list_replicas(address, "shop_db")
     stopping_s = time.monotonic()

@@ -125,13 +125,16 @@ def test_after_a_shutdown_without_a_leader_the_stack_waits_too(is_target_first):
 def test_a_drain_that_cannot_hand_over_says_so_and_stops_nothing():
     with copied_shop() as shop:
         first, [second] = shop.source, shop.targets
-        shop.sim.drain(second, within="10s")
+        other_drain = shop.sim.drain(second, within="10s")
 
         shop.sim.drain(first, within="10s")
 
         [node] = [one for one in shop.sim.ask(DescribeDrains(), "drains")["nodes"] if one["id"] == first]
-        assert not node["can_reboot"] and "will wait for this host" in node["remaining"][0]["sentence"]
+        assert not node["can_reboot"] and "until a copy can take over" in node["remaining"][0]["sentence"]
         assert shop.count_starts() == 2
+
+        other_drain.undo()
+        shop.until(lambda: shop.source == second)
 
 
 def test_a_drain_starts_the_stack_again_if_the_last_copy_fails():
