@@ -15,6 +15,8 @@ from .reserve import release_reserve
 
 PRIVATE, PUBLIC = 0o600, 0o644
 """The modes of files that only their owner can read, and that everyone can."""
+UNFINISHED = ".*.new"
+"""The pattern of the files that `replacing` leaves behind if this program is killed."""
 _MAX_ATTEMPTS = 4
 """How often a write is attempted on a full disk, because an application may take the released space first."""
 

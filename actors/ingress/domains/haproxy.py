@@ -6,6 +6,7 @@ there is no HAProxy.
 DATA/.domains/       only its owner can read it
   haproxy.cfg        the configuration of the running process
   control-*          its socket
+  next.cfg           the configuration of a process that is starting
   relay/socket       where it passes some requests to itself
   routes             where each domain leads
   readiness          what the health URL answers
@@ -23,7 +24,7 @@ import re
 import shutil
 import subprocess
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from hashlib import sha256
 from pathlib import Path
@@ -32,7 +33,7 @@ from ...portable.machine import process_exists, user_id
 from ...runtimes.process_table import find_children
 from ...runtimes.supervision import ControlSocket, Unresponsive, end_process
 from ...runtimes.updated_code import UpdateWatch
-from ...storage.durable_files import replace_file
+from ...storage.durable_files import UNFINISHED, replace_file
 from ..daemon import DaemonFolder, detach, spawn, wait_until_ready
 from ..requests.haproxy_log import FOLDER as REQUESTS, LogWriter
 from .haproxy_config import CERTIFICATES, WebAddresses, config_of, control_of
@@ -94,16 +95,18 @@ class HAProxy:
         self.report_fault: Callable[[str], None] = lambda fault: None
 
     def served(self) -> tuple[Route, ...]:
-        return routes_in(self._map or self._read(ROUTES), self._read(_CONFIG)) if self.pid() else ()
+        return routes_in(self._map or self._read(ROUTES), self._read_config()) if self.pid() else ()
 
     def serve(self, routes: tuple[Route, ...], certificates: Mapping[str, str]) -> Mapping[str, str]:
         self._keepers = [keeper for keeper in self._keepers if keeper.poll() is None]
         if not routes:
             self.end()
             return {}
+        with suppress(OSError):  # Routes can change without a disk.
+            self._finish_interrupted_start()
         config = config_of(self._addresses, routes, is_root=user_id() == 0)
         self._pid = self.pid()
-        if self._pid and self._read(_CONFIG) == config and not self._report_closed_addresses():
+        if self._pid and self._read_config() == config and not self._report_closed_addresses():
             try:
                 refused = self._change_certificates(certificates)
             finally:
@@ -144,8 +147,9 @@ class HAProxy:
         end_process(pid)
         self._map = None
         # Processes that have been replaced end when their sockets are gone.
-        for file in (*self._folder.glob("control-*"), *self._folder.glob("*.pem")):
+        for file in self._folder.glob("control-*"):
             file.unlink(missing_ok=True)
+        self._delete_other_certificates(())
         for name in (_CONFIG, _NEXT, ROUTES, READINESS, CERTIFICATES, _AUTHORITY):
             (self._folder / name).unlink(missing_ok=True)
         return bool(pid)
@@ -290,7 +294,7 @@ class HAProxy:
         if program is None:
             raise WebServerAway("HAProxy is not installed; apt-get install haproxy", lacks="haproxy")
         control = control_of(config)
-        before = control_of(self._read(_CONFIG))
+        before = control_of(self._read_config())
         # Without the shared cache, large buffers go back to the system between requests, which costs a tenth more time.
         command = [program, "-db", "-dMglobal", "-f", _NEXT]
         if old_pid := self.pid():
@@ -315,6 +319,23 @@ class HAProxy:
         finally:
             # While this file exists, no keeper ends a process that has lost its socket and holds the ports.
             (self._folder / _NEXT).unlink(missing_ok=True)
+
+    def _finish_interrupted_start(self) -> None:
+        """Do the last step of `_start`, if this program was killed before it."""
+        if not (config := self._read(_NEXT)):
+            return
+        if self._read_config() == config:
+            (self._folder / _NEXT).replace(self._folder / _CONFIG)
+        else:
+            (self._folder / _NEXT).unlink()
+
+    def _read_config(self) -> str:
+        """Return the configuration of the newest process, even if this program was killed while starting it."""
+        if config := self._read(_NEXT):
+            controls = [control for _, control in self._list_processes()]
+            if controls and controls[-1] == control_of(config):
+                return config
+        return self._read(_CONFIG)
 
     def _spawn(self, command: list[str]) -> subprocess.Popen[bytes]:
         """Start a process whose standard output goes to the request log. Raises OSError."""
@@ -358,7 +379,7 @@ class HAProxy:
             raise WebServerAway(f"HAProxy refuses `{command.splitlines()[0]}`: {_shortened(answer)}")
 
     def _ask(self, command: str, control: str = "") -> str:
-        control = control or control_of(self._read(_CONFIG))
+        control = control or control_of(self._read_config())
         connection = ControlSocket("HAProxy", partial(self._find_process, control), self.report_fault)
         try:
             with closing(connection.open(partial(self._daemon.connect, control))):
@@ -387,8 +408,9 @@ class HAProxy:
 
     def _delete_other_certificates(self, domains: Iterable[str]) -> None:
         needed = {_file_of(domain) for domain in domains}
-        for file in [file for file in self._folder.glob("*.pem") if file.name not in needed]:
-            file.unlink()
+        for file in (*self._folder.glob("*.pem"), *self._folder.glob(UNFINISHED)):
+            if file.name not in needed:
+                file.unlink(missing_ok=True)
 
 
 def _file_of(domain: str) -> str:

@@ -217,6 +217,34 @@ def test_the_program_can_be_killed_at_each_step_of_a_change_of_certificates(serv
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("start", ["first", "reload", "not-begun"])
+def test_the_program_can_be_killed_while_a_process_starts(server: Server, start: str) -> None:
+    folder, route = server.folder / ".domains", Upstream("web").at("a.test")
+    config, next_config = folder / "haproxy.cfg", folder / "next.cfg"
+    routes = with_new_setting(route, 1)
+    server.program.serve(routes, {"a.test": A})
+    first_config = config.read_text()
+    if start == "not-begun":
+        next_config.write_text(first_config.replace("unix@control-", "unix@control-0"))
+    elif start == "reload":
+        routes = with_new_setting(route, 2)
+        server.program.serve(routes, {"a.test": A})
+        config.rename(next_config)
+        config.write_text(first_config)
+    else:
+        config.rename(next_config)
+    (folder / ".a.test-0.pem.xyz.new").write_text(A)
+
+    program = server.restarted()
+    pid = program.pid()
+    assert pid and [served.domain for served in program.served()] == ["a.test", "b.test"]
+    program.serve(routes, {"a.test": A, "b.test": B})
+
+    assert server.has_certificate("b.test") and server.restarted().pid() == pid
+    assert not next_config.exists() and not [*folder.glob(".*")]
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("is_running", [False, True])
 def test_certificates_that_it_refuses_fail_alone(server: Server, is_running: bool) -> None:
     web = Upstream("web")
