@@ -213,6 +213,36 @@ def test_a_full_disk_costs_snapshots_but_no_writes(host: SmallHost) -> None:
     until(lambda: not host.pools.open(POOL).shortage, 120)
 
 
+def test_a_full_pool_only_keeps_the_snapshots_that_are_being_used(host: SmallHost) -> None:
+    def is_only_the_new_one_left() -> bool:
+        host.read_stream("1-2", "1-2")
+        return host.pools.open(POOL).snapshots == ("1-2",)
+
+    data = host.become_source()
+    fill = "! dd if=/dev/zero of=rest bs=1M oflag=dsync,append conv=notrunc"
+    shell(data, f"dd if=/dev/zero of=file bs=1M count=200 conv=fsync; {fill}")
+    until(lambda: shell(data, f"{fill}; sync -f .; stat -f -c %a .").strip() == "0")
+    host.pools.take_snapshot(POOL, "1-1")
+    shell(data, "rm file; sync -f .")
+    host.pools.take_snapshot(POOL, "1-2")
+    assert host.pools.open(POOL).snapshots == ("1-1", "1-2")
+
+    until(is_only_the_new_one_left, 150)
+
+    until(lambda: shutil.disk_usage(data).free > 100 << 20, 60)
+    shell(data, "dd if=/dev/zero of=file bs=1M count=100 conv=fsync")
+
+
+def test_a_transfer_says_that_a_full_disk_has_cost_its_snapshot(host: SmallHost) -> None:
+    data = host.become_source()
+    host.pools.take_snapshot(POOL, "1-1")
+    shell(data, "! dd if=/dev/zero of=file bs=1M oflag=dsync")
+    until(lambda: not host.pools.open(POOL).snapshots)
+
+    with pytest.raises(EngineRefused, match="too full to keep a snapshot"):
+        host.read_stream("1-1")
+
+
 def test_a_backup_that_is_larger_than_the_pool_is_restored(host: SmallHost) -> None:
     repository = repository_in(host.folder.parent)
     host.docker("volume", "create", VOLUME)

@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 import logging
 import os
+from collections.abc import Callable
 from pathlib import Path
 from threading import Event, Lock, Thread
 from typing import Any
 
 from .conversions import Conversions
 from .loop_device import attached, remove_device
-from .sizes import Room
+from .sizes import MIN_STEP_MIB, Room
 from .snapshots import Snapshots
 from .space import Space
 from .system import MIB, Refused, run
@@ -30,6 +31,9 @@ _IDLE_TARGET_S = 1.0
 _MAX_SKIPPED = 8
 """Metadata and the disk change slowly, so they are skipped in up to this many checks while the amount of data stays the
 same."""
+_UNUSED_S = 90.0
+"""How long a pool without room keeps a snapshot that no transfer needs. Even without writes, a target that works gets a
+new snapshot every minute."""
 _log = logging.getLogger("pool")
 
 
@@ -54,6 +58,8 @@ class Pool:
         self._failure = ""
         self._room_at_snapshot: Room | None = None
         """The room when the first snapshot was taken, if the pool has been short of space ever since."""
+        self._dropped: list[str] = []
+        """The last snapshots that were deleted to make room."""
         self._is_closed = False
         self._wake_up = Event()
         self._watcher = Thread(target=self._watch_space, daemon=True)
@@ -98,6 +104,15 @@ class Pool:
             # A full pool has to keep a snapshot that costs little, or its data could never leave this host.
             self._room_at_snapshot = self.space.measure_room()
         self.snapshots.take(self.trees.live, name)
+
+    def send_snapshot(self, name: str, base: str, write: Callable[[bytes], None]) -> None:
+        try:
+            self.snapshots.send(name, base, write)
+        except Refused:
+            if name in self._dropped or base in self._dropped:
+                advice = "free some space there, or stop the services that write"
+                raise Refused(f"its disk is too full to keep a snapshot until it is sent; {advice}") from None
+            raise
 
     def close(self) -> None:
         """Unmount the pool. Readers that remain, such as a user's shell, keep the device until they end."""
@@ -150,9 +165,18 @@ class Pool:
         if not self.space.is_short():
             self._room_at_snapshot = None
             return
-        earlier = self._room_at_snapshot
-        is_urgent = earlier is None or self.space.measure_room().has_halved_since(earlier)
-        if is_urgent and self.trees.live.exists() and (names := self.snapshots.names()):
+        if self.trees.live.exists() and (names := self._list_costly_snapshots()):
             _log.warning("the disk is full, so snapshots are deleted pool=%s", self._folder.name)
+            self._dropped = names
             self.snapshots.delete(names)
             run("btrfs", "filesystem", "sync", self._mount)  # Wakes the thread that frees their space.
+
+    def _list_costly_snapshots(self) -> list[str]:
+        """List the snapshots that have to go during a shortage."""
+        room = self.space.measure_room()
+        if self._room_at_snapshot is None or room.has_halved_since(self._room_at_snapshot):
+            return self.snapshots.names()
+        if room.free_mib < MIN_STEP_MIB:
+            # The room cannot halve any more, but a snapshot for an absent target may hold files that were deleted.
+            return self.snapshots.list_unused(_UNUSED_S)
+        return []

@@ -86,7 +86,7 @@ class Request:
             sync_file_system(pool.trees.live.parent)
 
     def send(self, snapshot: str, base: str) -> None:
-        self._pools.get(self._name).snapshots.send(snapshot, base, partial(Frames(self._connection).tell, b"d"))
+        self._pools.get(self._name).send_snapshot(snapshot, base, partial(Frames(self._connection).tell, b"d"))
 
     def receive(self, snapshot: str) -> None:
         self._pools.get(self._name).snapshots.receive(snapshot, self._read_chunks())

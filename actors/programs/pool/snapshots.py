@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import struct
 import tempfile
+import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -62,6 +63,7 @@ class Snapshots:
         self._work = mount / "work"
         self._lock = Lock()
         self._senders: dict[Popen[bytes], tuple[str, str]] = {}
+        self._unused_since_s: dict[str, float] = {}
 
     def recover(self) -> None:
         """Clean up after an earlier start of this program."""
@@ -74,6 +76,15 @@ class Snapshots:
 
     def names(self) -> list[str]:
         return [name for name in list_names(self._folder) if (self._folder / name / _TREE).exists()]
+
+    def list_unused(self, duration_s: float) -> list[str]:
+        """List the snapshots that no transfer has needed for this long, counted from the first call that saw them."""
+        now_s = time.monotonic()
+        with self._lock:
+            needed = {name for names in self._senders.copy().values() for name in names}
+            unused = [name for name in self.names() if name not in needed]
+            self._unused_since_s = {name: self._unused_since_s.get(name, now_s) for name in unused}
+            return [name for name in unused if now_s - self._unused_since_s[name] >= duration_s]
 
     def find(self, name: str) -> Path:
         tree = self._folder / name / _TREE
@@ -108,6 +119,8 @@ class Snapshots:
             words = ["btrfs", "-q", "send", *(("-p", str(self.find(base))) if base else ()), str(self.find(name))]
             sender = Popen(words, stdout=PIPE, stderr=PIPE)
             self._senders[sender] = name, base
+            self._unused_since_s.pop(name, None)
+            self._unused_since_s.pop(base, None)
         with sender:
             assert sender.stdout and sender.stderr
             try:
