@@ -85,9 +85,8 @@ def _explain_lag(facts: PoolFacts, engine: str, age_ms: int | None, *, is_reacha
     source = facts.name_node(facts.pool.source)
     if (age_ms is not None and age_ms <= FRESH_MS) or pool.converting or pool.is_restoring:
         return ""
-    for other, status in facts.statuses.items():
-        if other in (pool.source, engine) and status.problem:
-            return f"{facts.name_node(other)} reports: {status.problem}"
+    if problem := facts.find_problem(engine):
+        return problem
     if is_reachable and (facts.useless_ms[engine] if age_ms is None else age_ms) <= MAX_AGE_MS:
         return ""
     if engine not in facts.statuses:

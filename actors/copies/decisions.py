@@ -63,6 +63,13 @@ class PoolFacts(NamedTuple):
         host = self.survey.hosts.get(engine)
         return "its host cannot run containers" if host is None else host.obstacle
 
+    def find_problem(self, engine: str) -> str:
+        """Say what the source or this target reports about its syncs."""
+        for other, status in self.statuses.items():
+            if other in (self.pool.source, engine) and status.problem:
+                return f"{self.name_node(other)} reports: {status.problem}"
+        return ""
+
     def is_useful(self, engine: str) -> bool:
         status = self.statuses.get(engine)
         is_lost = any(engine in other.lost for other in self.statuses.values())

@@ -105,5 +105,7 @@ def why_drain_waits(facts: PoolFacts) -> str:
         return ""
     if any(engine not in facts.statuses and ms < LOST_MS for engine, ms in facts.useless_ms.items()):
         return ""  # A new leader has yet to hear from it.
-    obstacles = [facts.find_obstacle(engine) or "copying does not work" for engine in pool.target_engines]
-    return next(iter(obstacles), "no other host has a copy")
+    if not pool.target_engines:
+        return "no other host has a copy"
+    target = pool.target_engines[0]
+    return facts.find_obstacle(target) or facts.find_problem(target) or "copying does not work"

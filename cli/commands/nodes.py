@@ -113,7 +113,7 @@ def _begun(name: str, drained: Answer, *, move_volumes: bool) -> str:
         parts.append(f"{some(stays, 'service')} will move with {'its' if len(stays) == 1 else 'their'} data")
     elif stays:
         who = f"{stays[0]} stays with its" if len(stays) == 1 else f"{', '.join(stays)} stay with their"
-        parts.append(f"{who} data, which no other node has; to move it, add --move-volumes")
+        parts.append(f"{who} data; to move it, add --move-volumes")
     return "; ".join(parts)
 
 

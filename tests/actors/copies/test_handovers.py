@@ -148,3 +148,5 @@ def test_a_drain_starts_the_stack_again_if_the_last_copy_fails():
         shop.until(lambda: shop.count_starts() == 4 and shop.is_running(first), 20)
         shop.sim.wait(30)
         assert (shop.count_starts(), shop.lost_s()) == (4, 0)
+        [node] = shop.sim.ask(DescribeDrains(), "drains")["nodes"]
+        assert node["remaining"][0]["reason"] == f"{second} reports: the disk is full"
