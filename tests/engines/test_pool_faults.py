@@ -213,21 +213,19 @@ def test_a_full_disk_costs_snapshots_but_no_writes(host: SmallHost) -> None:
     until(lambda: not host.pools.open(POOL).shortage, 120)
 
 
-def test_a_full_pool_only_keeps_the_snapshots_that_are_being_used(host: SmallHost) -> None:
-    def is_only_the_new_one_left() -> bool:
-        host.read_stream("1-2", "1-2")
-        return host.pools.open(POOL).snapshots == ("1-2",)
+def test_a_deleted_file_makes_room_in_a_full_pool_although_a_snapshot_has_it(host: SmallHost) -> None:
+    def is_snapshot_gone() -> bool:
+        shell(data, f"{append} count=8 || true")  # btrfs releases some space late.
+        return not host.pools.open(POOL).snapshots
 
+    append = "dd if=/dev/zero of=rest bs=1M oflag=dsync,append conv=notrunc"
     data = host.become_source()
-    fill = "! dd if=/dev/zero of=rest bs=1M oflag=dsync,append conv=notrunc"
-    shell(data, f"dd if=/dev/zero of=file bs=1M count=200 conv=fsync; {fill}")
-    until(lambda: shell(data, f"{fill}; sync -f .; stat -f -c %a .").strip() == "0")
+    shell(data, "dd if=/dev/zero of=file bs=1M count=200 conv=fsync")
+    shell(data, f"! {append}")
     host.pools.take_snapshot(POOL, "1-1")
     shell(data, "rm file; sync -f .")
-    host.pools.take_snapshot(POOL, "1-2")
-    assert host.pools.open(POOL).snapshots == ("1-1", "1-2")
 
-    until(is_only_the_new_one_left, 150)
+    until(is_snapshot_gone, 150)
 
     until(lambda: shutil.disk_usage(data).free > 100 << 20, 60)
     shell(data, "dd if=/dev/zero of=file bs=1M count=100 conv=fsync")
