@@ -81,6 +81,8 @@ class SimulatedImages:
         """Maps image names on this machine to pinned names. Users can reassign these names."""
         self.disk: Disk | None = None
         self._marks: dict[str, int] = {}
+        self._undeployed: set[str] = set()
+        """The IDs of the builds that no cleanup has found in use yet."""
         self._layers: dict[str, tuple[str, ...]] = {}
         """The layers of each image. Only uploaded images have any."""
         self._meanings: dict[tuple[str, str], str] = {}
@@ -145,9 +147,11 @@ class SimulatedImages:
     def build(self, name: str, id: str, mark: int = 0) -> None:
         """Create an image that no registry has. The name should contain `missing`. With `NAME@sha256:…` as its
         ID, it has a digest, as in Podman."""
-        self.names[name] = id
-        self.present[id] = None
-        self._marks[id] = mark
+        with self._lock:
+            self.names[name] = id
+            self.present[id] = None
+            self._marks[id] = mark
+            self._undeployed.add(id)
 
     def find(self, image: str, platform: str) -> ImageHere | None:
         """See `RuntimeImages.find`. Newer images have higher IDs, and all images are for the platform of their
@@ -197,6 +201,9 @@ class SimulatedImages:
             self._layers[upload.id] = upload.layers
 
     def prune(self, needed: frozenset[str]) -> None:
-        """Remove all images that are not `needed`."""
-        self.present = {image: None for image in self.present if image in needed}
-        self.names = {name: pinned for name, pinned in self.names.items() if pinned in needed}
+        """Remove the images that are not `needed`. As on a real engine, a build that awaits its deployment stays."""
+        with self._lock:
+            self._undeployed = self._undeployed.intersection(self.names.values()) - needed
+            kept = needed | self._undeployed
+            self.present = {image: None for image in self.present if image in kept}
+            self.names = {name: pinned for name, pinned in self.names.items() if pinned in kept}

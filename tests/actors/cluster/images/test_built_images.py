@@ -177,6 +177,14 @@ def test_a_service_without_replicas_keeps_its_previous_build(shop: Shop) -> None
     assert shop.builds() == [1, 2]
 
 
+def test_a_build_that_has_not_been_deployed_yet_outlasts_a_cleanup(shop: Shop) -> None:
+    shop.release(1, has_mark=False)
+    shop.engine.images.build("shop-web", "sha256:2")
+    assert shop.builds() == [1, 2]
+    shop.deploy(0)
+    shop.until_it_runs("sha256:2")
+
+
 def test_a_scheduled_job_returns_to_the_build_of_an_earlier_version(shop: Shop) -> None:
     for number in (1, 2):
         shop.engine.images.build("report", f"sha256:{number}")
