@@ -231,6 +231,29 @@ def test_a_deleted_file_makes_room_in_a_full_pool_although_a_snapshot_has_it(hos
     shell(data, "dd if=/dev/zero of=file bs=1M count=100 conv=fsync")
 
 
+def test_snapshots_cannot_take_the_room_that_a_deletion_has_made_in_a_full_pool(host: SmallHost) -> None:
+    def free_mib() -> int:
+        return shutil.disk_usage(data).free >> 20
+
+    def is_snapshot_gone() -> bool:
+        if free_mib() > 16:
+            shell(data, f"dd if=/dev/zero of=file bs=1M count=4 seek={next(offsets)} conv=notrunc,fsync; sync -f .")
+        return not host.pools.open(POOL).snapshots
+
+    offsets = count(0, 4)
+    data = host.become_source()
+    shell(data, "dd if=/dev/zero of=file bs=1M count=200 conv=fsync; dd if=/dev/zero of=old bs=1M count=100 conv=fsync")
+    shell(data, "! dd if=/dev/zero of=rest bs=1M oflag=dsync")
+    host.pools.take_snapshot(POOL, "1-1")
+    shell(data, "rm old; sync -f .")
+    host.pools.take_snapshot(POOL, "1-2")
+    host.pools.delete_snapshots(POOL, ("1-1",))
+    until(lambda: free_mib() > 90, 60)
+    assert host.pools.open(POOL).snapshots == ("1-2",) and "is full" in host.pools.open(POOL).shortage
+
+    until(is_snapshot_gone, 80)  # After 90 s, it would go because it is unused.
+
+
 def test_a_transfer_says_that_a_full_disk_has_cost_its_snapshot(host: SmallHost) -> None:
     data = host.become_source()
     host.pools.take_snapshot(POOL, "1-1")

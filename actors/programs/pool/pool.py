@@ -56,8 +56,9 @@ class Pool:
         self.copying = Lock()
         """Held while the data of entries is copied or deleted, which can take a long time."""
         self._failure = ""
-        self._room_at_snapshot: Room | None = None
-        """The room when the first snapshot was taken, if the pool has been short of space ever since."""
+        self._room_to_share: Room | None = None
+        """The room of which snapshots may use half, if the pool has been short of space since the first one was taken.
+        It is measured at that moment, and again whenever it has grown."""
         self._dropped: list[str] = []
         """The last snapshots that were deleted to make room."""
         self._is_closed = False
@@ -102,7 +103,7 @@ class Pool:
             raise Refused("the pool has no live data")
         if not self.snapshots.names():
             # A full pool has to keep a snapshot that costs little, or its data could never leave this host.
-            self._room_at_snapshot = self.space.measure_room()
+            self._room_to_share = self.space.measure_room()
         self.snapshots.take(self.trees.live, name)
 
     def send_snapshot(self, name: str, base: str, write: Callable[[bytes], None]) -> None:
@@ -163,18 +164,20 @@ class Pool:
         except (OSError, Refused) as error:
             _log.warning("cannot shrink pool=%s reason=%s", self._folder.name, error)
         if not self.space.is_short():
-            self._room_at_snapshot = None
+            self._room_to_share = None
             return
-        if self.trees.live.exists() and (names := self._list_costly_snapshots()):
+        room = self.space.measure_room()
+        if self._room_to_share is not None and room.has_grown_since(self._room_to_share):
+            self._room_to_share = room
+        if self.trees.live.exists() and (names := self._list_costly_snapshots(room)):
             _log.warning("the disk is full, so snapshots are deleted pool=%s", self._folder.name)
             self._dropped = names
             self.snapshots.delete(names)
             run("btrfs", "filesystem", "sync", self._mount)  # Wakes the thread that frees their space.
 
-    def _list_costly_snapshots(self) -> list[str]:
+    def _list_costly_snapshots(self, room: Room) -> list[str]:
         """List the snapshots that have to go during a shortage."""
-        room = self.space.measure_room()
-        if self._room_at_snapshot is None or room.has_halved_since(self._room_at_snapshot):
+        if self._room_to_share is None or room.has_halved_since(self._room_to_share):
             return self.snapshots.names()
         if room.free_mib < MIN_STEP_MIB:
             # The room cannot halve any more, but a snapshot for an absent target may hold files that were deleted.

@@ -41,6 +41,10 @@ class Room(NamedTuple):
     def is_short(self, disk: Disk) -> bool:
         return self.certain_mib < disk.headroom_mib // 2
 
+    def has_grown_since(self, earlier: Room) -> bool:
+        """Check for a gain of at least a step. Smaller ones come and go in the accounting of btrfs."""
+        return self.free_mib >= earlier.free_mib + MIN_STEP_MIB
+
     def has_halved_since(self, earlier: Room) -> bool:
         return self.free_mib < earlier.free_mib // 2 or self.certain_mib < earlier.certain_mib // 2
 

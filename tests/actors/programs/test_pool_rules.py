@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.actors.programs.pool.sizes import Disk, find_room, plan_size, plan_smaller_size
+from raftyard.actors.programs.pool.sizes import Disk, Room, find_room, plan_size, plan_smaller_size
 from raftyard.actors.runtimes.containers.copies import requirements
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
@@ -57,6 +57,11 @@ def test_a_pool_is_nearly_full_before_metadata_can_take_its_last_space(size, tak
 def test_a_snapshot_in_a_full_pool_may_cost_half_of_the_room(earlier, later, has_halved) -> None:
     before, after = (find_room(90_000, taken, Disk(1054, 100_000), assigned) for taken, assigned in (earlier, later))
     assert after.has_halved_since(before) == has_halved
+
+
+@pytest.mark.parametrize(("free", "has_grown"), [(0, False), (30, False), (48, True)])
+def test_a_deletion_gives_a_full_pool_more_room_but_a_few_mib_do_not(free, has_grown) -> None:
+    assert Room(free, free).has_grown_since(Room(2, 0)) == has_grown
 
 
 @pytest.mark.parametrize(
