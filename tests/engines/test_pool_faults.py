@@ -7,6 +7,7 @@ import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -232,26 +233,36 @@ def test_a_deleted_file_makes_room_in_a_full_pool_although_a_snapshot_has_it(hos
 
 
 def test_snapshots_cannot_take_the_room_that_a_deletion_has_made_in_a_full_pool(host: SmallHost) -> None:
+    """In some runs, btrfs also releases so much space for metadata that the shortage ends in between."""
+
     def free_mib() -> int:
         return shutil.disk_usage(data).free >> 20
 
+    def is_full() -> bool:
+        shell(data, "! dd if=/dev/zero of=rest bs=1M oflag=dsync,append conv=notrunc; sync -f .")
+        return "is full" in host.pools.open(POOL).shortage and free_mib() < 8
+
     def is_snapshot_gone() -> bool:
-        if free_mib() > 16:
+        if free_mib() > 12:
             shell(data, f"dd if=/dev/zero of=file bs=1M count=4 seek={next(offsets)} conv=notrunc,fsync; sync -f .")
+        with suppress(EngineRefused):
+            host.read_stream("1-3", "1-2")  # Without transfers, the snapshots would go because they are unused.
         return not host.pools.open(POOL).snapshots
 
     offsets = count(0, 4)
     data = host.become_source()
-    shell(data, "dd if=/dev/zero of=file bs=1M count=200 conv=fsync; dd if=/dev/zero of=old bs=1M count=100 conv=fsync")
-    shell(data, "! dd if=/dev/zero of=rest bs=1M oflag=dsync")
+    shell(data, "dd if=/dev/zero of=file bs=1M count=200 conv=fsync; dd if=/dev/zero of=old bs=1M count=72 conv=fsync")
+    until(is_full)
     host.pools.take_snapshot(POOL, "1-1")
     shell(data, "rm old; sync -f .")
     host.pools.take_snapshot(POOL, "1-2")
+    host.pools.take_snapshot(POOL, "1-3")
     host.pools.delete_snapshots(POOL, ("1-1",))
-    until(lambda: free_mib() > 90, 60)
-    assert host.pools.open(POOL).snapshots == ("1-2",) and "is full" in host.pools.open(POOL).shortage
+    until(lambda: free_mib() > 64)
 
-    until(is_snapshot_gone, 80)  # After 90 s, it would go because it is unused.
+    until(is_snapshot_gone, 120)
+
+    until(lambda: free_mib() > 64)
 
 
 def test_a_transfer_says_that_a_full_disk_has_cost_its_snapshot(host: SmallHost) -> None:
