@@ -119,9 +119,11 @@ class PortReplicas:
         self.rank()
 
     def rank(self) -> None:
-        """Determine the preferred replicas again."""
+        """Determine the preferred replicas again. If they are the same, they keep their order in the current round."""
         answering = [replica for replica in self.current if replica.address not in self._silent]
-        self.preferred = [replica for replica in answering if replica.pass_ is None] or answering
+        preferred = [replica for replica in answering if replica.pass_ is None] or answering
+        if set(preferred) != set(self.preferred):
+            self.preferred = preferred
         self.versions.set_replicas(answering, self.preferred)
 
     def choose(self, tried: tuple[Replica, ...] = ()) -> Replica | None:
