@@ -12,6 +12,8 @@ if TYPE_CHECKING:
 
 MAX_ELECTION_S = 60.0
 """How long a client that waits for a change tolerates a missing leader, before it reports that as the error."""
+REPORT_IT = "see the server's log, and please report this error"
+"""The hint of an internal error."""
 
 
 class Problem(Exception):

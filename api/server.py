@@ -324,12 +324,14 @@ def _most_connections() -> int:
 
 
 def _settings() -> dict[str, Any]:
-    """Return the settings for waitress, named as the arguments of `waitress.serve`. Its settings for threads, the loop
-    and the timeout would have no effect here."""
+    """Return the settings for waitress, named as the arguments of `waitress.serve`. Its settings for threads and the
+    timeout would have no effect here."""
     return {
         "listen": "127.0.0.1:0",
         "ident": None,
         "backlog": BACKLOG,
+        # Otherwise, waitress assumes that the loop uses select(), and drops connections from file descriptor 1024 on.
+        "asyncore_use_poll": True,
         "connection_limit": _most_connections(),
         "max_request_body_size": MAX_BODY_BYTES + 1,  # Waitress rejects this size as well.
         "max_request_header_size": MAX_HEADER_BYTES,

@@ -13,7 +13,7 @@ from falcon import Request, Response
 
 from raftyard.actors.errors import nearest_word
 
-from ..errors import NotAllowed, NotFound, Problem
+from ..errors import REPORT_IT, NotAllowed, NotFound, Problem
 
 CONTENT_TYPE = "application/problem+json"
 
@@ -91,11 +91,7 @@ def _write(req: Request, resp: Response, problem: Problem, _params: object = Non
 
 def _on_crash(req: Request, resp: Response, error: Exception, _params: dict[str, Any]) -> None:
     log.error("request failed method=%s path=%s", req.method, req.path, exc_info=error)
-    _write(
-        req,
-        resp,
-        Problem(f"internal error in {req.method} {req.path}", "see the server's log, and please report this error"),
-    )
+    _write(req, resp, Problem(f"internal error in {req.method} {req.path}", REPORT_IT))
 
 
 def _on_http_error(req: Request, resp: Response, error: falcon.HTTPError, _params: dict[str, Any]) -> None:

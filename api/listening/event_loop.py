@@ -39,9 +39,10 @@ class Loop(dict[int, Any]):
         self._selector = DefaultSelector()
         self._watched: dict[int, int] = {}
         self._full: list[Any] = []
-        """Ports that do not accept connections at the moment, because there are too many."""
+        """Ports that do not accept connections at the moment, because there are too many, or because waitress
+        pauses for a second after the process has run out of files or memory."""
         self._check_all_at = 0.0
-        self._wait_s = CHECK_ALL_S
+        self._has_connections = True
         self._thread = 0
         self._calls: deque[Callable[[], object]] = deque()
         self._wakeup = _Wakeup()
@@ -49,7 +50,7 @@ class Loop(dict[int, Any]):
 
     def __setitem__(self, fd: int, dispatcher: Any) -> None:
         super().__setitem__(fd, dispatcher)
-        self._wait_s = CHECK_ALL_S
+        self._has_connections = True
         self._watch(fd, dispatcher, EVENT_READ)
 
     def __delitem__(self, fd: int) -> None:
@@ -77,7 +78,7 @@ class Loop(dict[int, Any]):
     def turn(self) -> None:
         """Wait until something happens, for a second at most if there are connections, and handle it."""
         self._thread = get_ident()
-        for key, events in self._selector.select(0 if self._calls else self._wait_s):
+        for key, events in self._selector.select(self._choose_wait_s()):
             if key.data is self._wakeup:
                 self._wakeup.receive()
             elif self.get(key.fd) is key.data:  # not closed by one of the others
@@ -87,8 +88,7 @@ class Loop(dict[int, Any]):
             self._check_all_at = monotonic() + CHECK_ALL_S
             for dispatcher in tuple(self.values()):
                 self._add_needs(dispatcher)
-            has_work = self._full or not all(dispatcher.accepting for dispatcher in tuple(self.values()))
-            self._wait_s = CHECK_ALL_S if has_work else RESTING_CHECK_S
+            self._has_connections = not all(dispatcher.accepting for dispatcher in tuple(self.values()))
         self.make_calls()
 
     def make_calls(self) -> None:
@@ -100,6 +100,14 @@ class Loop(dict[int, Any]):
         """Close everything that `turn` uses."""
         self._selector.close()
         self._wakeup.close()
+
+    def _choose_wait_s(self) -> float:
+        if self._calls:
+            return 0
+        # No event tells a port that it may accept connections again.
+        if self._has_connections or self._full:
+            return CHECK_ALL_S
+        return RESTING_CHECK_S
 
     def _handle(self, fd: int, dispatcher: Any, events: int) -> None:
         needs = _needs(dispatcher)

@@ -19,6 +19,7 @@ from raftyard.api.calling import trust
 from raftyard.api.calling.trust import Untrusted
 from raftyard.api.certificate_proof import PATH, key_of, proof
 from raftyard.api.https import with_https
+from raftyard.api.listening import encrypted_connection
 from raftyard.api.listening.encrypted_connection import ServerCertificate
 from raftyard.api.listening.environ import EXPOSED
 from raftyard.server.https_certificate import open_certificate
@@ -60,6 +61,18 @@ def test_one_port_answers_both_on_this_machine(port: int, scheme: str) -> None:
 
     assert client.ask_server("GET", "clusters")["metadata"]["count"] == 1
     assert client.ask_server("GET", "clusters")["metadata"]["count"] == 1
+
+
+def test_another_machine_is_only_answered_if_it_encrypts(port: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(encrypted_connection, "has_local_client", lambda _: False)
+    request = f"GET /clusters HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {TOKEN}\r\n\r\n".encode()
+
+    with socket.create_connection(("127.0.0.1", port), 20) as plain, connect(port) as encrypted:
+        plain.sendall(request)
+        encrypted.sendall(request)
+
+        assert plain.recv(1000).startswith(b"HTTP/1.1 403")
+        assert encrypted.recv(1000).startswith(b"HTTP/1.1 200")
 
 
 def test_events_are_streamed_until_the_client_has_enough(port: int) -> None:

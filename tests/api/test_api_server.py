@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import errno
 import http.client
+import json
 import os
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import ExitStack
 
 import pytest
 from fake_clusters import FakeClusters
 
+from raftyard.actors.portable.sockets import raise_open_file_limit
 from raftyard.actors.system import Promise
 from raftyard.api import NodePort, PortInUse, Server, create_server
 from raftyard.api.errors import Conflict
@@ -367,6 +371,63 @@ def test_stop_may_be_repeated_and_come_before_start(gate):
 
     with pytest.raises(RuntimeError, match="stopped"):
         server.open(0)
+
+
+def test_a_request_that_has_given_up_its_thread_gets_its_answer(gate):
+    server = Server(gate, threads=1)
+    server.start()
+    port = server.open(0)
+    with ThreadPoolExecutor(1) as pool:
+        waiting = pool.submit(ask, port, "POST", "/wait", "sent")
+        for answer in (b"first", b"second"):
+            assert gate.arrived.acquire(timeout=10)
+            assert get(port) == f"{port} None"
+            gate.asked[-1].keep(answer)
+
+        assert waiting.result(10)[2] == b"sent first second"
+    server.stop()
+
+
+@pytest.mark.parametrize("failure", [ValueError, SystemExit])
+def test_a_crashed_app_is_an_internal_error_that_does_not_blame_the_client(failure, caplog):
+    def app(environ, start_response):
+        raise failure("the cause")
+
+    server = Server(app)
+    server.start()
+    status, _, body = ask(server.open(0), "GET", "/")
+    server.stop()
+
+    problem = json.loads(body)
+    assert (status, problem["type"]) == (500, "/problems/internal-error")
+    assert problem["hint"] == "see the server's log, and please report this error"
+    assert "the cause" in caplog.text and "the cause" not in problem["detail"]
+
+
+def test_a_process_with_more_than_1024_open_files_answers(server):
+    port = server.open(0)
+    raise_open_file_limit()
+    with ExitStack() as files:
+        while files.enter_context(socket.socket()).fileno() < 1024:
+            pass
+
+        assert get(port) == f"{port} None"
+
+
+@pytest.mark.slow
+def test_an_idle_port_accepts_again_after_the_process_has_run_out_of_files(server, monkeypatch):
+    monkeypatch.setattr("raftyard.api.listening.event_loop.RESTING_CHECK_S", 3600)
+    port = server.open(0)
+    listener = server._listeners[port]
+
+    def fail_once():
+        del listener.accept
+        server._loop._check_all_at = 0  # As after a long rest.
+        raise OSError(errno.EMFILE, "Too many open files")
+
+    listener.accept = fail_once
+
+    assert get(port) == f"{port} None"
 
 
 @pytest.mark.slow
