@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ..parsing.errors import InvalidCall
 from ..state.values.dns import DnsZone
 
-OCTODNS = "octodns>=1.22,<2"
+OCTODNS = "octodns>=1.23.0,<2"
 MAX_VALUE = 2_000
 _LABEL = re.compile(r"[a-z0-9-]{1,63}", re.ASCII)
 
@@ -26,14 +26,14 @@ class Provider(NamedTuple):
 
 PROVIDERS = {
     "bind": Provider(
-        "octodns-bind>=1.1,<2",
+        "octodns-bind>=1.1.0,<2",
         "octodns_bind.Rfc2136Provider",
         ("HOST", "KEY_NAME", "KEY_SECRET"),
         ("PORT", "KEY_ALGORITHM"),
         {"key_algorithm": "hmac-sha256", "timeout": 5},
     ),
     "cloudflare": Provider(
-        "octodns-cloudflare>=1.2,<2",
+        "octodns-cloudflare>=1.2.0,<2",
         "octodns_cloudflare.CloudflareProvider",
         ("TOKEN",),
         ("ACCOUNT_ID",),
@@ -41,17 +41,17 @@ PROVIDERS = {
         {"min_ttl": 30, "pagerules": False, "retry_count": 0},
     ),
     "hetzner": Provider(
-        "octodns-hetzner>=2,<3",
+        "octodns-hetzner>=2.0.0,<3",
         "octodns_hetzner.HetznerProvider",
         ("TOKEN",),
         # The default is the older API, with which an update first deletes all addresses.
         defaults={"backend": "hcloud"},
     ),
     "powerdns": Provider(
-        "octodns-powerdns>=1.2,<2", "octodns_powerdns.PowerDnsProvider", ("HOST", "API_KEY"), ("PORT", "SCHEME")
+        "octodns-powerdns>=1.2.0,<2", "octodns_powerdns.PowerDnsProvider", ("HOST", "API_KEY"), ("PORT", "SCHEME")
     ),
     "route53": Provider(
-        "octodns-route53>=1.3,<2",
+        "octodns-route53>=1.3.1,<2",
         "octodns_route53.Route53Provider",
         ("ACCESS_KEY_ID", "SECRET_ACCESS_KEY"),
         # Otherwise, it fails if any public zone of the account has a private twin.

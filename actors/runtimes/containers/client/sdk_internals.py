@@ -1,4 +1,4 @@
-"""Calls that need private members of the docker SDK. setup.cfg therefore bounds its version."""
+"""Calls that need private members of the docker SDK and of urllib3. setup.cfg therefore pins their versions."""
 
 from __future__ import annotations
 
