@@ -1,7 +1,7 @@
 """`--beside COMMIT`: runs a benchmark in turns with today's program and another commit's, and compares the reports.
 
-Both sides use today's benchmarks, Python and dependencies, so that only Raftyard differs. Nothing is downloaded,
-because `.ci/engines run` has no network.
+Both sides use today's benchmarks, Python and dependencies, so that only Raftyard differs. The exceptions are in
+`.ci/earlier-packages.txt`. Nothing is downloaded, because `.ci/engines run` has no network.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from . import Options, UsageError, talk
+from ._earlier_packages import find_earlier_packages
 
 ROOT = Path(__file__).parent.parent
 
@@ -77,7 +78,8 @@ def _install_commit(commit: str, clone: Path) -> None:
     (clone / "build/engines").symlink_to(ROOT / "build/engines")
     venv.create(clone / ".venv", symlinks=True)
     [packages] = clone.glob(".venv/lib/*/site-packages")
-    (packages / "dependencies.pth").write_text(sysconfig.get_path("purelib"), encoding="utf-8")
+    folders = [*find_earlier_packages(clone), sysconfig.get_path("purelib")]
+    (packages / "dependencies.pth").write_text("\n".join(map(str, folders)), encoding="utf-8")
     install = ["install", "--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--ignore-installed", "-e"]
     subprocess.run([clone / ".venv/bin/python", "-m", "pip", *install, clone], check=True, stdout=sys.stderr)
 

@@ -8,6 +8,7 @@ import pytest
 from project_paths import ROOT
 
 from benchmarks._beside import compare_in_turns, divide_figures, merge_figures
+from benchmarks._earlier_packages import EARLIER_PACKAGES
 
 
 def test_figures_are_divided_by_their_namesakes():
@@ -39,6 +40,7 @@ def test_two_turns_hide_no_failure_and_no_outlier():
 @pytest.mark.release("long-tests")
 @pytest.mark.timeout(600)
 @pytest.mark.skipif(not (ROOT / ".git").exists(), reason="needs the history of a clone")
+@pytest.mark.skipif(not EARLIER_PACKAGES.exists(), reason="`.ci/earlier-packages` prepares it")
 def test_the_other_side_runs_the_program_of_that_commit():
     command = [sys.executable, "-m", "benchmarks", "work", "--beside", "c2c041f7"]
     report = json.loads(subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout)

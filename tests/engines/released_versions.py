@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 import sys
@@ -10,18 +11,25 @@ from pathlib import Path
 import pytest
 from yard_process import ROOT
 
+from benchmarks import UsageError
+from benchmarks._earlier_packages import find_earlier_packages
+
 PACKAGES = ("actors", "api", "cli")
 
 
 def released_command(commit: str, folder: Path) -> str:
-    """The command `raftyard` of that version, which needs no packages that this one does not."""
+    """Return the command `raftyard` of that version, with the older packages that it needs."""
     source = folder / "released"
     source.mkdir()
     archive = subprocess.run(["git", "-C", str(ROOT), "archive", commit], capture_output=True, check=False)
     if archive.returncode:
         pytest.skip(f"this clone has no commit {commit}")
     subprocess.run(["tar", "-x", "-C", str(source)], input=archive.stdout, check=True)
-    return _write_command(source)
+    try:
+        earlier_packages = find_earlier_packages(source)
+    except UsageError as error:
+        pytest.skip(str(error))
+    return _write_command(source, *earlier_packages)
 
 
 def changed_command(file: str, folder: Path) -> str:
@@ -33,12 +41,13 @@ def changed_command(file: str, folder: Path) -> str:
     return _write_command(source)
 
 
-def _write_command(source: Path) -> str:
+def _write_command(source: Path, *package_folders: Path) -> str:
     for name in PACKAGES:
         (source / "raftyard" / name).symlink_to(source / name)
     command = source.with_name("raftyard")
     start = "from raftyard.cli import main; main()"
     path = f"$PATH:{Path(sys.executable).parent}"  # It has Docker Compose.
-    command.write_text(f'#!/bin/sh\nPATH={path} PYTHONPATH={source} exec {sys.executable} -c "{start}" "$@"\n')
+    imports = os.pathsep.join(map(str, (source, *package_folders)))
+    command.write_text(f'#!/bin/sh\nPATH={path} PYTHONPATH={imports} exec {sys.executable} -c "{start}" "$@"\n')
     command.chmod(0o755)
     return str(command)
