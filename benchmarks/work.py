@@ -29,10 +29,11 @@ PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 def run(options: Options) -> dict[str, Any]:
     """--check: fail if a story has grown by more than 5 %. --record: accept the present counts."""
     recorded = json.loads(RECORDED.read_text(encoding="utf-8"))
-    if (options.get("check") or options.get("record")) and recorded["python"] != PYTHON:
+    if options.get("check") and recorded["python"] != PYTHON:
         raise UsageError(f"the counts are recorded for Python {recorded['python']}, not {PYTHON}; use that version")
     stories = count_stories()
     if options.get("record"):
+        recorded["python"] = PYTHON
         recorded["stories"] = {story: summarize_calls(calls) for story, calls in stories.items()}
         RECORDED.write_text(json.dumps(recorded, indent=1) + "\n", encoding="utf-8")
     if options.get("check"):

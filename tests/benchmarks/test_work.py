@@ -1,9 +1,11 @@
 """The count of function calls notices a slowdown, and names its cause."""
 
 import cProfile
+import json
 
 import pytest
 
+from benchmarks import UsageError, work
 from benchmarks.work import check_growth, count_calls, summarize_calls
 
 
@@ -43,3 +45,13 @@ def test_a_slowdown_of_a_tenth_fails_and_names_the_function(capsys, usual, plant
 def test_fewer_calls_and_a_few_more_pass(capsys, usual):
     check(count(usual))
     assert capsys.readouterr().err == ""
+
+
+def test_counts_of_another_python_are_not_compared_but_can_be_replaced(tmp_path, monkeypatch):
+    recorded = tmp_path / "work.json"
+    recorded.write_text(json.dumps({"python": "3.11", "stories": {}}))
+    monkeypatch.setattr(work, "RECORDED", recorded)
+    monkeypatch.setattr(work, "count_stories", lambda: {"release": count(10)})
+    with pytest.raises(UsageError, match=r"recorded for Python 3\.11"):
+        work.run({"check": True})
+    assert work.run({"record": True}) == work.run({"check": True})

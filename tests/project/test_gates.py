@@ -154,3 +154,13 @@ def test_the_gate_refuses_stages_that_it_would_not_run(tmp_path: Path) -> None:
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     refused = subprocess.run(["bash", ".ci/long", "resume", "campaigns"], cwd=tmp_path, capture_output=True, text=True)
     assert refused.returncode == 2 and "there is no stage 'campaigns'" in refused.stderr
+
+
+def test_ci_refuses_another_python_in_one_sentence(tmp_path: Path) -> None:
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / "python3").write_text("#!/bin/sh\necho Python 3.11.2\n")
+    (tmp_path / "python3").chmod(0o755)
+    environment = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
+    refused = subprocess.run(["bash", ".ci/run"], cwd=tmp_path, env=environment, capture_output=True, text=True)
+    assert refused.returncode == 1
+    assert refused.stderr == "CI needs Python 3.15, so put a python3 of that version first in your PATH.\n"
