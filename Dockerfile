@@ -5,7 +5,7 @@
 # Docker can only forward ports that do not listen on the container's own loopback interface, hence 0.0.0.0. Raftyard then
 # requires a TOKEN, which every request sends as `Authorization: Bearer TOKEN`. To Raftyard, this machine is another one, which
 # has to use HTTPS without PLAIN_HTTP=1. Omit that if you publish the ports to other machines.
-FROM python:3.11-slim
+FROM python:3.15-slim
 
 RUN useradd --create-home raftyard
 WORKDIR /home/raftyard

@@ -2,7 +2,16 @@
 
 import importlib
 import os
+import sys
 import typing
+
+# This is the only check of Python's version: setup.py runs this module, and everything else imports it first, even in a
+# clone that was updated after its installation. The module's syntax must therefore remain valid in Python 3.6.
+if sys.version_info < (3, 15):
+    raise SystemExit(
+        f"Raftyard needs Python 3.15 or later, not {sys.version_info[0]}.{sys.version_info[1]}; install it, run "
+        "`python3.15 -m venv --clear .venv`, and install Raftyard with `.venv/bin/pip`."
+    )
 
 __all__ = ["CannotStart", "Yard"]
 
@@ -19,7 +28,8 @@ if typing.TYPE_CHECKING:
 else:
 
     def __getattr__(name):  # loading these takes time, which most commands need not spend
-        if module := {"CannotStart": ".server.errors", "Yard": ".embedded.yard"}.get(name):
+        module = {"CannotStart": ".server.errors", "Yard": ".embedded.yard"}.get(name)
+        if module:
             return getattr(importlib.import_module(module, __name__), name)
         if name != "__version__":
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

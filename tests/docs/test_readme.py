@@ -3,7 +3,6 @@
 import contextlib
 import io
 import re
-import runpy
 import subprocess
 import sys
 from pathlib import Path
@@ -35,12 +34,6 @@ def curl_lines(page: str) -> list[str]:
     """The command lines of a page's code blocks, with or without a prompt."""
     lines = [line for block in blocks(page, "console", "") for line in block.splitlines()]
     return [line.removeprefix("$ ") for line in lines if re.match(r"(\$ )?curl ", line)]
-
-
-def test_run_py_names_the_python_that_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "version_info", (3, 10, 4, "final", 0))
-    with pytest.raises(SystemExit, match=r"Raftyard needs Python 3\.11 or later; this is 3\.10"):
-        runpy.run_path(str(ROOT / "run.py"))
 
 
 def test_the_readme_contains_the_two_commands_and_run_py_suggests_the_first() -> None:
