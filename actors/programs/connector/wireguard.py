@@ -116,7 +116,7 @@ class WireGuard:
                     if not control.recv(65_536):
                         break
                     is_asked = False
-                except TimeoutError:
+                except socket.timeout:  # In Python 3.9, this is not a TimeoutError.
                     if is_asked:
                         _kill_idle_program()
                     elif self.misses_hosts:

@@ -8,7 +8,6 @@ count as somebody else's, which destroys nothing.
 from __future__ import annotations
 
 import os
-import shutil
 from fcntl import LOCK_EX, LOCK_NB, flock
 
 LOST_AND_FOUND = "lost+found"
@@ -65,4 +64,18 @@ def remove(name: str, folder: int) -> None:
     except FileNotFoundError:
         pass
     except IsADirectoryError:
-        shutil.rmtree(name, dir_fd=folder)
+        _remove_tree(name, folder)
+
+
+def _remove_tree(name: str, folder: int) -> None:
+    """Remove a directory with its contents, without following links. `shutil.rmtree` has no `dir_fd` in Python 3.9,
+    which a remote engine's machine may have."""
+    for _, directories, files, parent in os.fwalk(name, topdown=False, dir_fd=folder):
+        for file in files:
+            os.unlink(file, dir_fd=parent)
+        for directory in directories:
+            try:
+                os.rmdir(directory, dir_fd=parent)
+            except NotADirectoryError:  # It is a link to a directory.
+                os.unlink(directory, dir_fd=parent)
+    os.rmdir(name, dir_fd=folder)

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from raftyard.actors.programs.mirror.journal import remove
 from raftyard.actors.programs.mirror.large_files import BLOCK, LARGE, MIN_SHARED, LargeFiles
 from raftyard.actors.programs.mirror.local_copy import read_listing
 from raftyard.actors.programs.mirror.receiver import NoRoom, Receiver
@@ -305,3 +306,18 @@ def test_several_processes_find_the_same_changes_as_one(tmp_path: Path, monkeypa
             send_round(several)
             assert (bytes(together) == bytes(alone), several.digests) == (True, one.digests)
     assert (len(own_reads) > MIN_SHARED // LARGE) == children_fail
+
+
+def test_removing_a_directory_leaves_the_targets_of_its_links(tmp_path: Path) -> None:
+    (tmp_path / "outside").mkdir()
+    (tmp_path / "outside/file").touch()
+    (tmp_path / "tree/inner").mkdir(parents=True)
+    (tmp_path / "tree/inner/file").touch()
+    for target in ("outside", "outside/file", "missing"):
+        (tmp_path / "tree/inner" / f"to-{Path(target).name}").symlink_to(tmp_path / target)
+    folder = os.open(tmp_path, os.O_RDONLY)
+    try:
+        remove("tree", folder)
+    finally:
+        os.close(folder)
+    assert sorted(tmp_path.rglob("*")) == [tmp_path / "outside", tmp_path / "outside/file"]
