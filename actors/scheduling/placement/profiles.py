@@ -99,7 +99,7 @@ class Direction:
 
     def __init__(self, fleet: Fleet) -> None:
         self._fleet = fleet
-        self._scale = tuple(float(max(1, largest)) for largest in fleet.capacity.max(axis=0, initial=1))
+        self._scale = tuple(float(largest) for largest in fleet.capacity.max(axis=0, initial=1))
         self._gpu_scale = float(WHOLE * max(1, int(fleet.devices.max(initial=0))))
 
     def cosine(self, wanted: Reservation, nodes: Ints) -> Floats:

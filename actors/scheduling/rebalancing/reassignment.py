@@ -96,7 +96,7 @@ def even_fleet(
     total = np.maximum(capacity.sum(axis=0), 1)
     mean = total / max(len(capacity), 1)
     scale = FINENESS * float(mean.max(initial=1.0))
-    columns = {
+    columns: dict[str, Any] = {
         "capacity": capacity,
         "safety": -((-capacity * held) // total),
         "requirement": requirement,

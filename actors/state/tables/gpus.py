@@ -57,7 +57,8 @@ class Devices(msgspec.Struct, frozen=True):
         if not needs.gpu_models:
             return np.ones(self.count.size, dtype=bool)
         wanted = [model.casefold() for model in needs.gpu_models]
-        return np.array([model.casefold() in wanted for model in self.models], dtype=bool)[self.model]
+        is_wanted: Mask = np.array([model.casefold() in wanted for model in self.models], dtype=bool)
+        return is_wanted[self.model]
 
 
 def no_devices(nodes: int) -> Devices:

@@ -34,7 +34,8 @@ class Room:
     @property
     def slots(self) -> Ints:
         """int64[nodes]: free slots. 0 if the node accepts no new replicas."""
-        return np.where(self.open, self._free[0], 0)
+        free_slots: Ints = self._free[0]
+        return np.where(self.open, free_slots, 0)
 
     def fits(self, needs: Needs, also: Mask | None = None) -> Ints:
         """int64[nodes]: how many replicas with these needs have room, on open nodes and on those in `also`."""
@@ -400,7 +401,8 @@ class NodeTable:
     def having(self, attribute: str, applies: Callable[[str], bool]) -> Mask:
         """Select the nodes for which `applies` accepts the value of this attribute."""
         codes, values = self.attribute(attribute)
-        return np.array([applies(value) for value in values], dtype=bool)[codes]
+        is_accepted: Mask = np.array([applies(value) for value in values], dtype=bool)
+        return is_accepted[codes]
 
     @property
     def paused(self) -> Mask:
