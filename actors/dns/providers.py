@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ..parsing.errors import InvalidCall
 from ..state.values.dns import DnsZone
 
-OCTODNS = "octodns>=1.23.0,<2"
+OCTODNS = "octodns==1.23.0"
 MAX_VALUE = 2_000
 _LABEL = re.compile(r"[a-z0-9-]{1,63}", re.ASCII)
 
