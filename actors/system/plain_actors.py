@@ -343,11 +343,14 @@ def _simulate_get(real_get: Callable[..., Any]) -> Callable[..., Any]:
                 for own in list_own_systems():
                     own.system.refuse_in_handler(BLOCKING)
             return real_get(future, timeout=timeout)
+        start_ns = waits.system.now_ns
         with future._condition:
             if not _is_set(future) and not wait_for_notification(future._condition, timeout, waits, Awaited.FUTURE):
                 raise pykka.Timeout(f"{timeout} seconds{waits.polling.explain_timeout(timeout or 0)}")
         if future._get_hook is None:
             return real_get(future, timeout=timeout)
+        if timeout is not None:  # As in Pykka, a hook that was set during the wait gets the remaining time.
+            timeout = max(0.0, timeout - (waits.system.now_ns - start_ns) / 1e9)
         # Pykka holds a lock while the hook waits, so that it only runs once. A semaphore lets other actors run.
         with vars(future).setdefault("_hook_turn", Semaphore()):
             return pykka.Future.get(future, timeout=timeout)

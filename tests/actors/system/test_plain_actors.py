@@ -297,6 +297,18 @@ def test_two_actors_wait_for_one_mapped_future(runtime):
     assert pykka.get_all(answers) == [2, 2] and calls == [1]
 
 
+def test_a_hook_that_is_set_during_a_wait_gets_the_remaining_time():
+    future = pykka.ThreadingFuture()
+
+    def set_hook_later(_):
+        threading.Event().wait(4)
+        future.set_get_hook(lambda timeout: timeout)
+
+    with Virtual() as system, system.capture_pykka():
+        Diary.start().tell(set_hook_later)
+        assert future.get(timeout=10) == 6
+
+
 def test_each_actor_has_its_own_thread_local_data(runtime):
     data = threading.local()
     refs = [Diary.start() for _ in range(2)]
