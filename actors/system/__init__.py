@@ -25,7 +25,7 @@
 #
 # stack.py      where a handler is suspended        waits.py     its turns, timeouts, faults and deadlocks
 # standard_waits.py   events, queues and sleep      other_threads.py   real threads that end waits
-# child_calls.py   calls in a short-lived process   run_queue.py   where actors wait for a thread
+# child_calls.py   calls in a short-lived process
 # plain_actors.py   ordinary Pykka classes          one_clock/   their clocks, dates, threads and polling
 """
 
