@@ -58,7 +58,7 @@ def hashed(login: str, domain: str) -> str:
 
 
 def _sha512_crypt(password: bytes, salt: bytes) -> str:
-    """Hash a password as crypt(3) does, which Python 3.13 no longer offers. See "Unix crypt using SHA-256 and
+    """Hash a password as crypt(3) does, which Python does not offer. See "Unix crypt using SHA-256 and
     SHA-512"."""
     size = len(password)
     other = sha512(password + salt + password).digest()

@@ -91,7 +91,7 @@ def _compose(text: str, limits: YamlLimits | None = None) -> yaml.Node | None:
     """Parse a text into its nodes. Raises YAMLError, BeyondLimit or RecursionError."""
     if (node := json_node(text)) is not None:
         return node
-    # With deep nesting, older versions of PyYAML recurse in C until the process crashes.
+    # With deep nesting, PyYAML recurses in C until the process crashes, unless its build of libyaml has a limit.
     if "&" in text or sum(map(text.count, "[{-?:")) > _SAFE_DEPTH:
         (limits or YamlLimits()).check_text(text)
     found: yaml.Node | None = yaml.compose(text, Loader=_Loader)

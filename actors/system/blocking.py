@@ -45,8 +45,8 @@ class BlockedThreads:
         self, queue: SimpleQueue[Any], threads: list[Thread], work: Callable[[SimpleQueue[Any]], None]
     ) -> None:
         self.cells: dict[int, Any] = {}
-        """The cell that each thread is processing, by thread ID. Each thread records its own: reading the stack of a
-        running thread can crash CPython 3.11."""
+        """The cell that each thread is processing, by thread ID. Each thread records its own, so that nobody has to
+        read the stack of a running thread."""
         self._queue = queue
         self._threads = threads
         self._work = work

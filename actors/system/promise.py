@@ -5,14 +5,9 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from threading import Lock
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
+from typing import Any, Generic, TypeVar, overload
 
-if TYPE_CHECKING:
-    import typing_extensions  # Only for the default, which needs Python 3.13.
-
-    T = typing_extensions.TypeVar("T", default=Any)
-else:
-    T = TypeVar("T")
+T = TypeVar("T", default=Any)
 U = TypeVar("U")
 
 

@@ -310,10 +310,7 @@ def _run_together(calls: list[Callable[[], None]], within_s: float) -> None:
     """Make calls that may block, and do not wait longer than this for them."""
     threads = [Thread(target=call, daemon=True) for call in calls]
     for thread in threads:
-        try:
-            thread.start()
-        except RuntimeError:  # Python 3.12 starts no threads while it exits.
-            thread.run()
+        thread.start()
     until = time.monotonic() + within_s
     for thread in filter(Thread.is_alive, threads):
         thread.join(max(until - time.monotonic(), 0.0))

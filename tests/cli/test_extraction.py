@@ -1,4 +1,4 @@
-"""What a replica sends stays in its destination, with and without the filters of `tarfile`."""
+"""What a replica sends stays in its destination."""
 
 import io
 import os
@@ -7,12 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.cli.client.extraction import extract, extract_without_filter
-
-pytestmark = pytest.mark.parametrize("function", [extract, extract_without_filter])
+from raftyard.cli.client.extraction import extract
 
 
-def extracted(function, into: Path, *members: tuple[str, bytes, str]) -> list[str]:
+def extracted(into: Path, *members: tuple[str, bytes, str]) -> list[str]:
     """The reasons for leaving out these (name, type, target of a link)."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as archive:
@@ -24,13 +22,13 @@ def extracted(function, into: Path, *members: tuple[str, bytes, str]) -> list[st
     packed.seek(0)
     into.mkdir(exist_ok=True)
     with tarfile.open(fileobj=packed, mode="r|") as archive:
-        return [reason for member in archive if (reason := function(archive, member, into))]
+        return [reason for member in archive if (reason := extract(archive, member, into))]
 
 
-def test_files_and_links_between_them_arrive_without_special_permissions(function, tmp_path: Path) -> None:
+def test_files_and_links_between_them_arrive_without_special_permissions(tmp_path: Path) -> None:
     members = [(".", tarfile.DIRTYPE, ""), ("a/file", tarfile.REGTYPE, ""), ("empty", tarfile.DIRTYPE, "")]
     members += [("a/soft", tarfile.SYMTYPE, "../a/file"), ("hard", tarfile.LNKTYPE, "a/file")]
-    assert extracted(function, tmp_path, *members) == []
+    assert extracted(tmp_path, *members) == []
     assert [(tmp_path / name).read_text() for name in ("a/file", "a/soft", "hard")] == ["data"] * 3
     found = (tmp_path / "a/file").stat()
     assert (found.st_mode & 0o7777, found.st_mtime, (tmp_path / "empty").is_dir()) == (0o755, 1_000, True)
@@ -39,17 +37,17 @@ def test_files_and_links_between_them_arrive_without_special_permissions(functio
 @pytest.mark.parametrize(
     ("kind", "target"), [(tarfile.SYMTYPE, "/etc"), (tarfile.SYMTYPE, "../other"), (tarfile.FIFOTYPE, "")]
 )
-def test_special_files_and_links_to_the_outside_are_left_out(function, tmp_path: Path, kind, target) -> None:
-    [reason] = extracted(function, tmp_path, ("odd", kind, target))
+def test_special_files_and_links_to_the_outside_are_left_out(tmp_path: Path, kind, target) -> None:
+    [reason] = extracted(tmp_path, ("odd", kind, target))
     assert "'odd'" in reason
     assert os.listdir(tmp_path) == []
 
 
 @pytest.mark.parametrize("name", ["../file", "a/../../file", "link/file"])
-def test_nothing_is_written_outside(function, tmp_path: Path, name: str) -> None:
+def test_nothing_is_written_outside(tmp_path: Path, name: str) -> None:
     into = tmp_path / "into"
     into.mkdir()
     (into / "link").symlink_to(tmp_path)
     with pytest.raises(tarfile.TarError):
-        extracted(function, into, (name, tarfile.REGTYPE, ""))
+        extracted(into, (name, tarfile.REGTYPE, ""))
     assert os.listdir(tmp_path) == ["into"]

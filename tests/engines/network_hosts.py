@@ -6,7 +6,6 @@ any way; then the kernel removes the namespace with its interfaces and rules. No
 
 from __future__ import annotations
 
-import ctypes
 import os
 import shutil
 import signal
@@ -15,7 +14,7 @@ import sysconfig
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import IO, Any, Literal
+from typing import Any, Literal
 
 import pytest
 from program import request
@@ -25,7 +24,6 @@ from benchmarks._host_cluster import installed_settings
 
 PROGRAMS = ("ip", "nft", "nsenter", "setpriv", "unshare")
 Direction = Literal["input", "output"]
-LIBC = ctypes.CDLL(None, use_errno=True)
 PATIENCE_S = 120.0
 """For whatever the hosts are to reach, on a machine that has much else to do. It takes a few seconds."""
 
@@ -38,12 +36,6 @@ def skip_without_namespaces() -> None:
     missing = [program for program in PROGRAMS if shutil.which(program) is None]
     if missing:
         pytest.skip(f"no {', '.join(missing)}: apt-get install iproute2 nftables util-linux")
-
-
-def move_thread(namespace: IO[str]) -> None:
-    """As os.setns, which Python 3.11 does not have."""
-    if LIBC.setns(namespace.fileno(), 0) != 0:
-        raise OSError(ctypes.get_errno(), "setns")
 
 
 class Namespace:
@@ -71,11 +63,11 @@ class Namespace:
     def entered(self) -> Iterator[None]:
         """Within, this thread makes its connections in this network."""
         with open("/proc/thread-self/ns/net") as outside, open(f"/proc/{self.pid}/ns/net") as inside:
-            move_thread(inside)
+            os.setns(inside)
             try:
                 yield
             finally:
-                move_thread(outside)
+                os.setns(outside)
 
     def close(self) -> None:
         self._holder.communicate()

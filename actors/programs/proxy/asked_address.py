@@ -11,8 +11,6 @@ import socket
 import struct
 import sys
 
-_IP_PKTINFO = 8
-"""Python before 3.14 does not define this constant of Linux."""
 _IN_PKTINFO = struct.Struct("@i4s4s")
 """The interface, the local address, and the one in the datagram."""
 _IN6_PKTINFO = struct.Struct("@16sI")
@@ -32,14 +30,14 @@ def listens_to_all(listener: socket.socket) -> bool:
     if listener.family == socket.AF_INET6:
         listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
     else:
-        listener.setsockopt(socket.IPPROTO_IP, _IP_PKTINFO, 1)
+        listener.setsockopt(socket.IPPROTO_IP, socket.IP_PKTINFO, 1)
     return True
 
 
 def origin_of(received: list[tuple[int, int, bytes]]) -> Origin:
     """Convert the ancillary data of a datagram to the data that has to be sent with its answer."""
     for level, kind, data in received:
-        if (level, kind) == (socket.IPPROTO_IP, _IP_PKTINFO):
+        if (level, kind) == (socket.IPPROTO_IP, socket.IP_PKTINFO):
             _, local, _ = _IN_PKTINFO.unpack(data)
             return ((level, kind, _IN_PKTINFO.pack(0, local, bytes(4))),)
         if (level, kind) == (socket.IPPROTO_IPV6, socket.IPV6_PKTINFO):

@@ -27,7 +27,7 @@ from .places import replace_in_class, replace_item, replace_with
 class _Frozen:
     """Caches what a search has found among the objects that `gc.freeze` hides from later searches."""
 
-    count = 1_000  # Some versions of Python freeze a few hundred objects of their own.
+    count = 0
     findings: ClassVar[list[Any]] = []
 
 

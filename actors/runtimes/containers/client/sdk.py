@@ -63,8 +63,8 @@ def open_client(address: EngineAddress, version: str) -> Any:
 def _verifying_context(certs: str) -> ssl.SSLContext:
     """Verify the chain and the name of an engine as the command `docker` does.
 
-    From Python 3.13 on, urllib3's own context also rejects an authority without a key usage extension, such as those
-    of `docker:27-dind` and of Docker's manual. The SDK adds the files in `certs` to this context.
+    urllib3's own context also rejects an authority without a key usage extension, such as the authorities of
+    `docker:27-dind` and of Docker's manual. The SDK adds the files in `certs` to this context.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN

@@ -78,5 +78,5 @@ def read_frames(connection: Any) -> Iterator[tuple[int, bytes]]:
 
 def close_attachment(attached: Any) -> None:
     """Close the socket or the stream of a command, with its response. The SDK leaves that to the garbage collector,
-    which closes the parts in the wrong order, so that Python 3.13 and later print a traceback."""
+    which closes the parts in the wrong order, so that Python prints a traceback."""
     getattr(attached, "_response", attached).close()

@@ -1,4 +1,4 @@
-"""An engine behind TLS is accepted and refused as by the command `docker`, whatever the version of Python."""
+"""An engine behind TLS is accepted and refused as by the command `docker`."""
 
 import ssl
 from contextlib import closing
@@ -8,7 +8,6 @@ from pathlib import Path
 from threading import Thread
 
 import pytest
-import urllib3.connection
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -50,19 +49,6 @@ def ping_engine(folder: Path, *, name: str = "localhost", is_trusted: bool = Tru
         address = EngineAddress(url=f"tcp://localhost:{server.server_port}", certs=str(folder))
         with closing(open_client(address, "1.41")) as client:
             return client.ping()
-
-
-@pytest.fixture(autouse=True)
-def strict_defaults(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Give urllib3 the defaults that it has from Python 3.13 on."""
-    create_context = urllib3.connection.create_urllib3_context
-
-    def create_strict_context(**options) -> ssl.SSLContext:
-        context = create_context(**options)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(urllib3.connection, "create_urllib3_context", create_strict_context)
 
 
 def test_an_authority_needs_no_key_usage(tmp_path: Path) -> None:
