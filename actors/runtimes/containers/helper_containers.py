@@ -6,11 +6,13 @@ They have none of the labels of replicas, so each kind needs a label of its own,
 from __future__ import annotations
 
 import io
+import os
 import sys
 import tarfile
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from pathlib import Path
 from threading import Lock
 from typing import Any, NamedTuple
 
@@ -46,6 +48,17 @@ def ensure_image(client: Any) -> None:
         client.import_image_from_data(_image(), IMAGE)  # Podman ignores a separate tag.
 
 
+def machine_python() -> str:
+    """Return the path at which helpers find the Python of this process. They lack the links that lead to it."""
+    return os.path.realpath(sys.executable)
+
+
+def list_python_binds() -> list[str]:
+    """Return what a helper needs besides /usr to run `machine_python`."""
+    folder = Path(sys.base_prefix).resolve()
+    return [] if folder.is_relative_to("/usr") else [f"{folder}:{folder}:ro"]
+
+
 def machine_program(
     command: Iterable[str],
     *,
@@ -60,11 +73,12 @@ def machine_program(
     binds: `SOURCE:TARGET[:ro]`, where SOURCE is a path of this machine or the name of a volume; /data and /raftyard are
     free for this. network: `none`, or the name of the engine's default network.
     """
-    command, python = list(command), sys.base_prefix
-    uses_other = not python.startswith("/usr") and any(python in word for word in command)
-    shared = {"/usr", *([python] if uses_other else [])}
+    command = list(command)
+    binds = [*binds, "/usr:/usr:ro"]
+    if machine_python() in command:
+        binds += list_python_binds()
     config = {
-        "Binds": [*binds, *(f"{path}:{path}:ro" for path in sorted(shared))],
+        "Binds": binds,
         "CapAdd": list(capabilities),
         "CapDrop": ["ALL"],
         "LogConfig": {"Type": "json-file", "Config": {"max-size": "1m", "max-file": "2"}},

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -15,7 +14,7 @@ from ...interface import EngineRefused
 from ...mirror_program import SOURCE, directory_command
 from ...permissions import HostAccess, Permission, Policy, UnreadablePermissions, read_permissions
 from ..client.api import EngineApi, refusing
-from ..helper_containers import HelperContainers, machine_program
+from ..helper_containers import HelperContainers, machine_program, machine_python
 from .policy import permitted, refuse_local_paths
 
 _LABEL = "raftyard.links"
@@ -72,7 +71,7 @@ class AccessChecks:
         """Follow symbolic links in a helper container, which sees what the engine will see."""
         argument = msgspec.json.encode(paths).decode()
         body = machine_program(
-            directory_command(os.path.realpath(sys.executable), "resolve", "/data", argument),
+            directory_command(machine_python(), "resolve", "/data", argument),
             binds=("/:/data:ro", f"{SOURCE}:/raftyard:ro"),
             capabilities=("DAC_READ_SEARCH", "SYS_CHROOT"),
             network="none",

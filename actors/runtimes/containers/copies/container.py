@@ -8,7 +8,6 @@ copied and deleted with it, and systemd would give their files to Raftyard's use
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Mapping
 from hashlib import sha256
 from pathlib import Path
@@ -19,7 +18,7 @@ import msgspec
 from ...mirror_program import SOURCE, pack_sources
 from ...oom_scores import protection
 from ..client.api import EngineApi, refusing
-from ..helper_containers import ensure_image, machine_program
+from ..helper_containers import ensure_image, machine_program, machine_python
 from ..logs.last_line import read_last_line
 from .requirements import PATH
 
@@ -82,7 +81,7 @@ class PoolContainer:
         binds = [f"{shared}:{shared}:rshared", f"{volumes}:{volumes}:rslave", f"{_DEVICES}:{_DEVICES}"]
         binds += [f"{self._folder}:/data"] if self._folder else []
         address = f"{'/data' if self._folder else '/run'}/{SOCKET}"
-        command = [os.path.realpath(sys.executable), "-S", "-X", "utf8", "-c", _START, pools, volumes, address]
+        command = [machine_python(), "-S", "-X", "utf8", "-c", _START, pools, volumes, address]
         body = machine_program(
             command, labels={_LABEL: self._home}, binds=binds, capabilities=_CAPABILITIES, network="none"
         )

@@ -6,7 +6,6 @@ It runs the Python and the network tools of its machine. It may configure nothin
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Iterable
 from functools import cache
 from hashlib import sha256
@@ -20,7 +19,7 @@ from ....programs.connector.ranks import RANKS_FILE, SERVICE_RANKS_FILE
 from ....programs.connector.wireguard import KEY_VARIABLE, VXLAN_PORT
 from ..attached_program import PYTHON
 from ..client.api import version_numbers
-from ..helper_containers import machine_program
+from ..helper_containers import machine_program, machine_python
 from .shared_addresses import SharedAddresses
 
 LABEL = "raftyard.connector"
@@ -82,7 +81,7 @@ def connector(home: str, folder: Path | None, addresses: SharedAddresses) -> dic
 
 
 def _find_python(*, is_remote: bool) -> str:
-    return PYTHON if is_remote else os.path.realpath(sys.executable)
+    return PYTHON if is_remote else machine_python()
 
 
 def _filters_each_namespace() -> bool:

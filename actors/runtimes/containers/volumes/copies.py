@@ -6,7 +6,6 @@ from __future__ import annotations
 import os
 import shutil
 import socket
-import sys
 import tempfile
 import time
 from collections.abc import Mapping
@@ -22,7 +21,7 @@ from .. import attached_program
 from ..client.api import EngineApi, EngineFailure
 from ..compose_containers import ADOPTS
 from ..copies.labels import POOL
-from ..helper_containers import HelperContainers, machine_program
+from ..helper_containers import HelperContainers, machine_program, machine_python
 from ..labels import LABEL
 from .anonymous import name_here
 from .directories import JOURNAL
@@ -109,7 +108,7 @@ class VolumePrograms:
     def _start_here(self, role: Role, *binds: str, options: ReceiverOptions | None = None) -> MirrorProgram:
         self._folder.mkdir(exist_ok=True)
         place = tempfile.mkdtemp(dir=self._folder)
-        python = os.path.realpath(sys.executable)
+        python = machine_python()
         words = command(python, role, "/data", "/tmp/socket", options)
         id = self._create(words, f"{SOURCE}:/raftyard:ro", f"{place}:/tmp", *binds)
 

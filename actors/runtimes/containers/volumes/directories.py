@@ -3,8 +3,6 @@ helper containers access them."""
 
 from __future__ import annotations
 
-import os
-import sys
 import time
 from pathlib import Path
 
@@ -13,7 +11,7 @@ from ...host_directories import CopyJournals, unreadable
 from ...interface import EngineRefused
 from ...mirror_program import SOURCE, directory_command
 from ..client.api import EngineApi, EngineFailure
-from ..helper_containers import HelperContainers, HelperExit, machine_program
+from ..helper_containers import HelperContainers, HelperExit, machine_program, machine_python
 
 JOURNAL = "/var/journal"
 """Where a helper container has the journal of a copy."""
@@ -62,6 +60,6 @@ class HostDirectories:
 
     def _run(self, action: str, argument: str, binds: tuple[str, ...], capabilities: tuple[str, ...]) -> HelperExit:
         self._helpers.clear()
-        words = directory_command(os.path.realpath(sys.executable), action, "/data", argument)
+        words = directory_command(machine_python(), action, "/data", argument)
         binds += (f"{SOURCE}:/raftyard:ro",)
         return self._helpers.run(machine_program(words, binds=binds, capabilities=capabilities, network="none"))

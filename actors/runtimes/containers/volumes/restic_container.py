@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -16,7 +15,7 @@ from ...restic.repository import environment
 from ..attached_program import PYTHON
 from ..client.api import EngineApi
 from ..commands.background import BackgroundCommand
-from ..helper_containers import machine_program
+from ..helper_containers import list_python_binds, machine_program, machine_python
 
 DATA = "/data"
 SOURCE = "/source"
@@ -48,9 +47,9 @@ def body_for(task: BackupTask, labels: Mapping[str, str], *, is_remote: bool, ha
         # Without `nocopy`, an empty volume would get the owner and mode of the image's directory.
         options = ["ro" if task.kind == "backup" else "rw", *(() if is_directory(task.volume) else ("nocopy",))]
         binds.append(f"{task.volume}:{SOURCE if has_copy else DATA}:{','.join(options)}")
-    variables["PYTHON"] = PYTHON if is_remote else os.path.realpath(sys.executable)
-    if task.kind in ("backup", "restore") and not is_remote and not sys.base_prefix.startswith("/usr"):
-        binds.append(f"{sys.base_prefix}:{sys.base_prefix}:ro")
+    variables["PYTHON"] = PYTHON if is_remote else machine_python()
+    if task.kind in ("backup", "restore") and not is_remote:
+        binds += list_python_binds()
     command = ("sleep", f"{2 * TRANSFER.total_s:.0f}")
     body = machine_program(command, labels=labels, binds=binds, capabilities=_CAPABILITIES, network="host")
     body["Env"] = [f"{name}={value}" for name, value in variables.items()]
