@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 PROGRAMS = Path("/opt/raftyard")
-"""A virtual environment for each version that runs here."""
+"""A virtual environment for each version that runs here, and a Python for them if the machine has none."""
 CURRENT = PROGRAMS / "current"
 """A link to the environment that the service starts."""
 SCRIPTS = PROGRAMS / "bin"

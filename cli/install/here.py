@@ -16,6 +16,7 @@ from .compose_program import provide_compose
 from .dependencies import Consent, provide_dependencies
 from .firewall import active_firewall, ports_to_open
 from .first_start import accept, found_cluster
+from .interpreter import provide_python
 from .listening import check_listening
 from .machine import ANSWER_S, create_user, start_service, wait_for_engine, wait_until_joined
 from .program import install_program, remove_unused_programs
@@ -33,6 +34,7 @@ class Installed(NamedTuple):
 
 def install_here(given: dict[str, str], invitation: Path | None = None, consent: Consent = "no") -> Installed:
     """Install this version with these settings, and wait until it answers. Raises Failed."""
+    provide_python()  # First, so that a machine which cannot get one stays as it is.
     with rollback_on_failure():
         settings = _prepare_machine(given, invitation, consent)
         has_changed = start_service()

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The command `raftyard` of an installed server. It rebuilds the program if an upgrade of the system has removed its
-# Python. The service calls it with --before-start, which does nothing else.
+# The command `raftyard` of an installed server. It rebuilds the program if its Python is gone, for example after an
+# upgrade of the system. The service calls it with --before-start, which does nothing else.
 programs=/opt/raftyard
 
 # Debian can remove Python's library without its interpreter.
@@ -11,7 +11,7 @@ can_start() {
 rebuild() (
     flock 8
     ! can_start || exit 0
-    echo "the Python that Raftyard was installed with is gone; installing Raftyard for the current one"
+    echo "the Python that Raftyard was installed with is gone; repairing the installation"
     export HOME=/root # The service has the home of its user.
     folder=$programs/$(readlink "$programs/current")
     copy=$(mktemp -d) || exit
@@ -28,7 +28,7 @@ if ! can_start; then
         echo "raftyard: the Python that Raftyard was installed with is gone; run: sudo raftyard install" >&2
         exit 1
     elif ! rebuild; then
-        echo "raftyard: Raftyard could not be installed for this machine's new Python; your data is unchanged." \
+        echo "raftyard: the installation could not be repaired; your data is unchanged." \
             "Fix the error above, check that pip can reach PyPI, and run: sudo raftyard install" >&2
         [ "$1" != --before-start ] || sleep 20 # The service keeps trying.
         exit 1

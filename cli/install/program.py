@@ -23,11 +23,10 @@ from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.storage.installed_paths import COMMAND, CURRENT, PROGRAMS, SCRIPTS, SUDO_COMMAND
 
 from ..errors import Failed
-from ..system_command import run, succeeds
-from .scripts import APT_WAIT_S, BUILD_SCRIPTS, script_path
+from ..system_command import run
+from .interpreter import find_python_folder, provide_python, update_python
+from .scripts import BUILD_SCRIPTS, script_path
 from .wheel import pack_wheel
-
-_IS_SUITABLE = "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))"
 
 
 def prepare_program() -> Path:
@@ -41,13 +40,14 @@ def prepare_program() -> Path:
             wheel, target = Path(shutil.copy(kept, folder)), PROGRAMS / target.name
         else:
             return target
-        click.echo(run("sh", script_path("make_program.sh"), _python(), target, wheel, input=""), nl=False)
+        click.echo(run("sh", script_path("make_program.sh"), provide_python(), target, wheel, input=""), nl=False)
     return target
 
 
 def install_program() -> None:
     """Make the service use the running version from its next start."""
     target = prepare_program()
+    update_python(target)
     make_folder(SCRIPTS)
     SCRIPTS.chmod(0o755)
     for name in (*BUILD_SCRIPTS, "launcher.sh"):
@@ -64,17 +64,6 @@ def folder_for(wheel: Path) -> Path:
     return PROGRAMS / f"{version('raftyard')}-{sha256(wheel.read_bytes()).hexdigest()[:8]}"
 
 
-def _python() -> Path:
-    """A Python that all users can run."""
-    from pwd import getpwnam  # Imported here, because Windows also loads this module.
-
-    own = Path(sys.base_prefix, "bin", f"python{sys.version_info[0]}.{sys.version_info[1]}")
-    nobody = getpwnam("nobody")
-    if succeeds(own, "-c", _IS_SUITABLE, cwd="/", user=nobody.pw_uid, group=nobody.pw_gid, extra_groups=[]):
-        return own
-    return Path(run("sh", script_path("provide_python.sh"), str(APT_WAIT_S)).strip())
-
-
 def replace_link(link: Path, target: Path) -> None:
     """Create or replace a symbolic link atomically."""
     if link.exists() and not link.is_symlink():
@@ -87,11 +76,16 @@ def replace_link(link: Path, target: Path) -> None:
 
 
 def remove_unused_programs() -> None:
-    """Remove versions that are neither current nor used by a process."""
+    """Remove versions that are neither current nor used by a process, and any Python that only they have needed."""
     commands = [_read(file) for file in Path("/proc").glob("[0-9]*/cmdline")]
-    for folder in PROGRAMS.iterdir():
-        is_used = folder in (CURRENT.resolve(), SCRIPTS) or any(f"{folder}{os.sep}" in command for command in commands)
-        if not folder.is_symlink() and not is_used:
+    folders = [folder for folder in PROGRAMS.iterdir() if not folder.is_symlink()]
+    used = {CURRENT.resolve()}
+    for folder in folders:
+        if any(f"{folder}{os.sep}" in command for command in commands):
+            used.add(folder.resolve())
+    needed = {SCRIPTS.resolve(), *used, *map(find_python_folder, used)}
+    for folder in folders:
+        if folder.resolve() not in needed:
             shutil.rmtree(folder)
 
 

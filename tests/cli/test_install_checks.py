@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import socket
 import subprocess
+from importlib.metadata import metadata
 from pathlib import Path
 
 import click
@@ -82,19 +83,9 @@ def test_without_epel_the_other_packages_are_installed(programs: Path, capsys: p
     assert "does not offer certbot and restic; enable EPEL" in capsys.readouterr().err
 
 
-@pytest.mark.slow
-def test_a_newer_python_is_installed_beside_an_old_default(tmp_path: Path) -> None:
-    def provide() -> subprocess.CompletedProcess[str]:
-        words = ["sh", script_path("provide_python.sh"), "0", tmp_path]
-        environment = {"PATH": f"{tmp_path}:{os.defpath}"}
-        return subprocess.run(words, env=environment, capture_output=True, text=True, check=False)
-
-    script(tmp_path / "python3", "exit 1")
-    script(tmp_path / "dnf", "exit 1")
-    assert provide().stderr.endswith("run: sudo dnf install python3.12\n")
-    script(tmp_path / "packaged", "")
-    script(tmp_path / "dnf", f"cp {tmp_path}/packaged {tmp_path}/python3.12")
-    assert provide().stdout == f"{tmp_path}/python3.12\n"
+def test_the_installer_provides_the_python_that_raftyard_requires() -> None:
+    required = metadata("raftyard")["Requires-Python"].removeprefix(">=")
+    assert f"version={required}" in script_path("provide_python.sh").read_text().splitlines()
 
 
 def test_a_taken_port_and_a_foreign_address_are_refused_in_advance(monkeypatch: pytest.MonkeyPatch) -> None:

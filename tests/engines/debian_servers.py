@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from fresh_machine import Machine
+from python_mirror import MIRROR, offer_python
 from yard_process import ROOT
 
 SYSTEMS = ROOT / "build/debian"
@@ -24,8 +25,15 @@ class DebianServer(Machine):
         """Point apt and pip at this release. pip also finds what a test puts into /srv/wheels."""
         mirror = f"/srv/debian/{suite}/mirror"
         self.write("/etc/apt/sources.list", f"deb [trusted=yes] file:{mirror}/packages ./\n")
-        self.write("/etc/pip.conf", f"[global]\nno-index = true\nfind-links = {mirror}/wheels /srv/wheels\n")
+        self.use_wheels(f"{mirror}/wheels /srv/wheels /{MIRROR}")
         self.path("/srv/wheels").mkdir(exist_ok=True)
+
+    def use_earlier_wheels(self, suite: str) -> None:
+        """Point pip at what earlier releases of Raftyard need on this system's own Python."""
+        self.use_wheels(f"/srv/debian/{suite}/mirror/earlier-wheels")
+
+    def use_wheels(self, folders: str) -> None:
+        self.write("/etc/pip.conf", f"[global]\nno-index = true\nfind-links = {folders}\n")
 
     def apt(self, words: str) -> None:
         options = "--yes -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold"
@@ -44,6 +52,7 @@ def stopped_debian_server(suite: str, folder: Path) -> Iterator[DebianServer]:
         pytest.skip(f"needs Debian {suite}, which .ci/long prepares with .ci/debian-system")
     server = DebianServer(folder, SYSTEMS / suite / "root")
     try:
+        offer_python(server.files)
         yield server
     finally:
         server.power_off()

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from fresh_machine import Machine, fresh_machine
 from network_hosts import skip_without_namespaces
+from python_mirror import DOWNLOADED, MIRROR, offer_python
 from wheelhouse import pack, pack_requirements
 from yard_process import ROOT
 
@@ -19,7 +20,7 @@ PATIENCE_S = 60.0
 MACHINE = {
     "etc/docker/daemon.json": '{"storage-driver": "vfs"}',  # The machine's files are in an overlay already.
     "usr/local/lib/systemd/system/docker.service.d/patience.conf": "[Service]\nRestartSec=2\nStartLimitBurst=30\n",
-    "etc/pip.conf": "[global]\nno-index = true\nfind-links = /srv\n",
+    "etc/pip.conf": f"[global]\nno-index = true\nfind-links = /srv /{MIRROR}\n",
     "etc/resolv.conf": "nameserver 127.0.0.1\n",
 }
 
@@ -35,7 +36,7 @@ def copy_sources(clone: Path) -> None:
     """Copy the files of this checkout that an installation needs."""
     for folder in ("actors", "api", "cli", "raftyard"):
         shutil.copytree(ROOT / folder, clone / folder)
-    for file in ("LICENSE", "README.md", "pyproject.toml", "setup.cfg"):
+    for file in (".python-version", "LICENSE", "README.md", "pyproject.toml", "setup.cfg"):
         shutil.copy(ROOT / file, clone)
 
 
@@ -55,15 +56,18 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
         copy_sources(clone)
         pack_requirements("raftyard", ("hosts", "notify"), machine.files / "srv")
         pack(distribution("setuptools"), machine.files / "srv")
+        offer_python(machine.files)
         machine.start()
-        machine.shell("rm -rf /usr/local/bin/docker /var/lib/docker && systemctl enable --now docker")
+        machine.shell("rm -rf /usr/local/bin/docker /usr/local/bin/python3* /var/lib/docker")
+        machine.shell("systemctl enable --now docker")
         docker = f"unix://{machine.path('/run/docker.sock')}"
         subprocess.run([ROOT / ".ci/engines", "import", docker, "busybox", "redis", "whoami"], check=True)
-        type_in_clone(machine, f"export PIP_NO_COMPILE=1; {get_command}")  # This environment is used once.
+        # This environment is used once. Its Python is in root's home, where the service cannot use it.
+        type_in_clone(machine, f"export HOME=/root PIP_NO_COMPILE=1; {get_command}")
         printed = type_in_clone(machine, install)
         assert "Raftyard runs at http://localhost:8000" in printed
         assert re.search(r"^found: Docker [\d.]+, HAProxy [\d.]+, certbot", printed) and "TCP 80, 443" in printed
-        type_in_clone(machine, "rm -r .venv actors api cli raftyard")
+        type_in_clone(machine, "rm -r .venv /root/.local/share/uv actors api cli raftyard")
         yield machine
 
 
@@ -86,10 +90,13 @@ def program_of(machine: Machine) -> Path:
 
 @pytest.fixture
 def other(server: Machine, tmp_path: Path) -> Iterator[Machine]:
-    """A machine that the user `me` of the first one reaches by SSH. It already has the program, which saves time."""
+    """A machine that the user `me` of the first one reaches by SSH. It already has the program and its Python,
+    which saves time."""
     with fresh_machine(tmp_path) as machine:
-        program = str(program_of(server)).lstrip("/")
-        shutil.copytree(server.files / program, machine.files / program, symlinks=True)
+        write_files(machine.files, MACHINE)
+        offer_python(machine.files)
+        for folder in (str(program_of(server)), DOWNLOADED):
+            shutil.copytree(server.path(folder), machine.files / folder.lstrip("/"), symlinks=True)
         machine.start()
         server.connect(machine)
         server.shell("useradd --create-home me && runuser -u me -- mkdir -m 700 /home/me/.ssh")

@@ -7,6 +7,7 @@
 | Docker Hub | a registry, with the images of .ci/engines |
 | Debian's mirror | the packages that .ci/long downloads to build/debian or build/packages |
 | PyPI | the wheels in build/debian, and wheels of what is installed beside the tests |
+| Astral's builds of Python | python_mirror.py |
 | S3 | object_store.py |
 | ntfy.sh | a web server that stores what it is sent |
 | the reader's laptop, the backup account, GitHub's runner | the fourth machine itself |
@@ -26,6 +27,7 @@ from pathlib import Path
 from debian_servers import stopped_debian_server
 from fresh_machine import Machine, fresh_machine
 from network_hosts import Namespace
+from python_mirror import MIRROR, offer_python
 from waiting import until
 from wheelhouse import pack_requirements
 from yard_process import ROOT
@@ -53,7 +55,7 @@ FILES = {
     "etc/apt/sources.list": "deb [trusted=yes] file:/srv/packages ./\n",
     "etc/docker/daemon.json": json.dumps(DOCKER),
     "etc/environment": "",
-    "etc/pip.conf": "[global]\nno-index = true\nfind-links = /srv/wheels\n",
+    "etc/pip.conf": f"[global]\nno-index = true\nfind-links = /srv/wheels /{MIRROR}\n",
     "etc/resolv.conf": f"nameserver {OUTSIDE}\n",
     "etc/ssh/ssh_config.d/new.conf": "StrictHostKeyChecking accept-new\nLogLevel ERROR\n",
 }
@@ -120,7 +122,7 @@ def rented_servers(
             machines[name] = stack.enter_context(_machine(folder / name, suite))
         rented = Rented(machines, switch, servers)
         for name, machine in rented.machines.items():
-            shutil.copytree(downloads, machine.files / "srv")
+            shutil.copytree(downloads, machine.files / "srv", dirs_exist_ok=True)
             rented.power_on(name)
             machine.shell(BEGIN)
         _start_internet(rented)
@@ -147,6 +149,8 @@ def _machine(folder: Path, suite: str = "") -> Iterator[Machine]:
         # All files of such a machine are in an overlay, on which Docker cannot put another.
         files = FILES | {"etc/docker/daemon.json": json.dumps(DOCKER | {"storage-driver": "vfs"})}
     with stopped as machine:
+        if not suite:
+            offer_python(machine.files)
         names = {"etc/hostname": f"{folder.name}\n", "etc/hosts": f"127.0.0.1 localhost\n127.0.1.1 {folder.name}\n"}
         for path, text in (files | names).items():
             (machine.files / path).parent.mkdir(parents=True, exist_ok=True)

@@ -15,6 +15,7 @@ from installed_server import (
     type_in_clone,
     write_files,
 )
+from python_mirror import DOWNLOADED, VERSION
 from waiting import until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(600)]
@@ -41,6 +42,14 @@ def answers(machine: Machine) -> bool:
     """Whether the site does, at its port and at its domain, over IPv4 and IPv6."""
     places = ["localhost:81", *(f"--resolve site.localhost:443:{at} https://site.localhost" for at in LOOPBACK)]
     return all(machine.run(f"curl --fail --silent --insecure {place}").returncode == 0 for place in places)
+
+
+def test_a_system_without_our_python_gets_one_that_the_service_cannot_change(server: Machine) -> None:
+    executable = server.shell("readlink /proc/$(systemctl show --property MainPID --value raftyard)/exe")
+
+    assert executable == f"{DOWNLOADED}/bin/python{VERSION}\n"
+    assert server.shell(f"runuser -u raftyard -- find {DOWNLOADED} -writable") == ""
+    assert server.shell(f"ls {DOWNLOADED}/lib/python{VERSION}/json/__pycache__"), "every start would compile it"
 
 
 def test_the_readme_leads_to_a_site_and_to_addresses_that_survive_updates(server: Machine) -> None:

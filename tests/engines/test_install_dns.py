@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -28,7 +29,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
         wheel = pack_wheel(machine.files / "srv").name
         machine.start()
         machine.path("/etc/pip.conf").write_text("[global]\nno-index = true\nno-compile = true\nfind-links = /srv\n")
-        machine.shell(f"cd /srv && /usr/bin/python3 -m venv venv && venv/bin/pip install ./{wheel}")
+        machine.shell(f"cd /srv && {sys.executable} -m venv venv && venv/bin/pip install ./{wheel}")
         yield machine
 
 

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 import pytest
 import yaml
 from network_hosts import skip_without_namespaces
+from python_mirror import MAKE_ENVIRONMENT
 from reader import Block, Told, blocks_of, commands_of, is_shown
 from rented_servers import OUTSIDE, PACKAGES, SERVERS, Rented, rented_servers
 from waiting import attempts, until
@@ -135,7 +136,7 @@ class Newcomer:
         values = {f"secrets.{name}": value for name, value in (secrets | {"RAFTYARD_TOKEN": self.token}).items()}
         (job,) = yaml.safe_load(re.sub(r"\$\{\{ (\S+) }}", lambda one: values[one[1]], here(workflow)))["jobs"].values()
         variables = shlex.join(f"{name}={value}" for name, value in job["env"].items())
-        runner.shell("python3 -m venv /srv/runner")
+        runner.shell(f"{MAKE_ENVIRONMENT} /srv/runner")  # In place of setup-python.
         shutil.copy(compose_program(), runner.path("/srv/runner/bin/docker-compose"))  # GitHub's runners have it.
         for command in [step["run"] for step in job["steps"] if "run" in step]:
             printed = runner.shell(f"cd {CHECKOUT} && . /srv/runner/bin/activate && export {variables} && {command}")
@@ -310,7 +311,8 @@ def test_an_empty_server_continues_with_the_backups(rented: Rented) -> None:
     settings = here(f"DEFAULT_HOST={SERVERS['server2']} --set KEY_FILE=/srv/key --set CERTIFICATES=letsencrypt")
     for command in (
         "docker volume rm shop_data",
-        "python3 -m venv .venv && .venv/bin/pip install 'raftyard[hosts]'",
+        "apt-get install -y pipx",
+        f"{MAKE_ENVIRONMENT} && .venv/bin/pip install 'raftyard[hosts]'",
         "KEY_FILE=/srv/key .venv/bin/raftyard restore /srv/monday.raftyard --data /var/lib/raftyard/data",
         f".venv/bin/raftyard install --yes --set {settings}",
     ):

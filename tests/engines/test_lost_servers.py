@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 from network_hosts import skip_without_namespaces
+from python_mirror import MAKE_ENVIRONMENT
 from rented_servers import PACKAGES, SERVERS, Rented, rented_servers
 from waiting import until
 from yard_process import ROOT
@@ -25,7 +26,7 @@ FILES = ROOT / "build/engines/shop.tar"
 NEW = {"successor": "203.0.113.4"}
 REPOSITORY = "sftp:shop@backup.example.com:backups"
 ACME = "CERTIFICATES=https://acme.example.com:14000/dir"
-INSTALL = "python3 -m venv .venv && .venv/bin/pip install -q --no-compile raftyard && .venv/bin/raftyard install --yes"
+INSTALL = f"{MAKE_ENVIRONMENT} && .venv/bin/pip install -q --no-compile raftyard && .venv/bin/raftyard install --yes"
 RESTORE = f"RESTIC_PASSWORD=teapot raftyard restore --from {REPOSITORY}"
 SHARE_LAYERS = """
 systemctl stop docker

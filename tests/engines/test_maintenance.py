@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 from debian_servers import DebianServer, debian_server
 from network_hosts import skip_without_namespaces
+from python_mirror import DOWNLOADED, MAKE_ENVIRONMENT, publish_patch
 from waiting import until
 from yard_process import ROOT
 
@@ -32,6 +34,7 @@ services:
 volumes: {site: {}}
 """
 VISIT = "curl -fsSk -m 20 --connect-to ::127.0.0.1: https://shop.example.com"
+REPLICAS = "docker ps --quiet --filter label=raftyard.stack=shop"
 SETTINGS = "/etc/raftyard/raftyard.env"
 BUSY_APT = """
 import fcntl, subprocess, time
@@ -56,6 +59,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DebianServer]:
         server.path("/srv/released.tar").write_bytes(archive)
         # Python's own error message advises this package, which an upgrade of Debian does not replace.
         server.apt("install python3.11-venv")
+        server.use_earlier_wheels("bookworm")
         server.shell("cd /srv && python3 -m venv venv && venv/bin/pip install --no-compile ./released.tar")
         server.shell("/srv/venv/bin/raftyard install --yes")
         docker = f"unix://{server.path('/run/docker.sock')}"
@@ -78,15 +82,25 @@ def wait_for_site(server: DebianServer) -> None:
 
 
 def test_the_site_returns_with_its_data_after_upgrades_of_raftyard_and_debian(server: DebianServer) -> None:
+    server.use_packages_of("bookworm")
+    server.apt("install pipx")
     wheel = pack_wheel(server.path("/srv")).name
-    server.shell(f"cd /srv && venv/bin/pip uninstall -y raftyard && venv/bin/pip install --no-compile ./{wheel}")
-    server.shell("/srv/venv/bin/raftyard install --yes && rm -r /srv/venv")
+    server.shell(f"export HOME=/root; cd && {MAKE_ENVIRONMENT} && .venv/bin/pip install --no-compile /srv/{wheel}")
+    server.shell("/root/.venv/bin/raftyard install --yes && rm -r /root/.venv /root/.local /srv/venv")
     wait_for_site(server)
 
     server.use_packages_of("trixie")
-    server.write("/etc/pip.conf", "[global]\nno-index = true\n")  # PyPI is away until the reboot.
     server.apt("full-upgrade")
     server.apt("autoremove --purge '?and(?installed,?name(python3.11))'")
+    server.reboot()
+
+    wait_for_site(server)
+    assert "Python was removed" not in server.shell("journalctl -u raftyard")
+
+
+def test_the_service_replaces_a_python_that_is_gone(server: DebianServer) -> None:
+    server.use_wheels("")  # PyPI is away until the reboot.
+    server.shell(f"rm -r {DOWNLOADED}")
     until(lambda: "Python was removed" in server.shell("journalctl -u raftyard"), PATIENCE_S)
     assert "can reach PyPI, and run: sudo raftyard install" in server.run("raftyard status").stderr
     assert "run: sudo raftyard install" in server.run("runuser -u nobody raftyard status").stderr
@@ -96,30 +110,62 @@ def test_the_site_returns_with_its_data_after_upgrades_of_raftyard_and_debian(se
     server.reboot()
 
     wait_for_site(server)
-    assert "Python 3.13" in server.shell("/opt/raftyard/current/bin/python --version")
+    assert server.shell("realpath /opt/raftyard/current/bin/python").startswith(DOWNLOADED)
     server.shell("/opt/raftyard/current/bin/docker-compose version && raftyard install")
 
 
-def test_security_updates_take_effect_without_a_command_or_a_lost_request(server: DebianServer) -> None:
-    def list_listeners() -> set[str]:
-        return set(server.shell(r"ss -Hltnp 'sport = 443 or sport = 81' | grep -oP 'pid=\K\d+'").split())
+def list_listeners(server: DebianServer) -> set[str]:
+    return set(server.shell(r"ss -Hltnp 'sport = 443 or sport = 81' | grep -oP 'pid=\K\d+'").split())
+
+
+@contextmanager
+def replacing_outdated_listeners(server: DebianServer) -> Iterator[None]:
+    """After the block, wait until no listener runs replaced code, and check that no request was lost meanwhile."""
 
     def is_current() -> bool:
-        return all(server.run(f"grep '/usr/.*(deleted)' /proc/{pid}/maps").returncode == 1 for pid in list_listeners())
+        search = "grep -E '/(usr|opt)/.*(deleted)'"
+        return all(server.run(f"{search} /proc/{pid}/maps").returncode == 1 for pid in list_listeners(server))
 
-    before = list_listeners()
     server.write("/srv/visit", f"until [ -e /srv/enough ]; do {VISIT} http://localhost:81; done >/srv/visits 2>&1")
-    server.shell("systemd-run --unit visitors sh /srv/visit")
-    server.apt("install --reinstall haproxy libssl3t64 python3.13-minimal")
+    server.shell("rm -f /srv/enough && systemd-run --unit visitors sh /srv/visit")
+    yield
     until(is_current, PATIENCE_S)
     server.write("/srv/enough", "")
     until(lambda: server.run("systemctl is-active visitors").returncode, PATIENCE_S)
-
     visits = server.path("/srv/visits").read_text().splitlines()
     print(f"{len(visits)} requests")
     assert set(visits) == {"orders"}
-    assert len(before) == 2 and before.isdisjoint(list_listeners())
+
+
+def test_security_updates_take_effect_without_a_command_or_a_lost_request(server: DebianServer) -> None:
+    before = list_listeners(server)
+    with replacing_outdated_listeners(server):
+        server.apt("install --reinstall haproxy libssl3t64 libc6")
+
+    assert len(before) == 2 and before.isdisjoint(list_listeners(server))
     assert "Raftyard runs" in server.shell("raftyard install"), "the server itself is restarted"
+
+
+def test_the_installer_updates_its_python_without_a_lost_request(server: DebianServer) -> None:
+    before, replicas = list_listeners(server), server.shell(REPLICAS)
+    publish_patch(server.path("/"), 99)
+    with replacing_outdated_listeners(server):
+        printed = server.shell("raftyard install")
+
+    assert "downloading Python" in printed and "Raftyard runs" in printed
+    assert len(before - list_listeners(server)) == 1, "the proxy is replaced, but not HAProxy"
+    assert server.shell(REPLICAS) == replicas
+    assert "downloading Python" not in server.shell("raftyard install")
+    wait_for_site(server)
+
+
+def test_the_installer_works_although_it_cannot_look_for_updates(server: DebianServer) -> None:
+    server.use_wheels("")
+    ran = server.run("raftyard install")
+    server.use_packages_of("trixie")
+
+    assert ran.returncode == 0 and "Python may lack security updates" in ran.stderr
+    assert "already runs" in ran.stdout
 
 
 @pytest.mark.parametrize(

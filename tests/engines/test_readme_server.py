@@ -21,7 +21,8 @@ from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(1800)]
 
-RELEASED = "992790eb"
+RELEASED = "f1083165"
+RELEASED_GET_COMMAND = "python3 -m venv .venv && .venv/bin/pip install -e ."
 PATIENCE_S = 120.0
 NAME = "server1"
 CLONE = "/home/root/raftyard"
@@ -34,14 +35,14 @@ REDIS = "raftyard exec raftyard_db -- redis-cli"
 
 @pytest.fixture
 def rented(tmp_path: Path) -> Iterator[Rented]:
-    """What the README asks for: a host with python3-venv, a domain, and the Compose file."""
+    """What the README asks for: a host with pipx, a domain, and the Compose file."""
     skip_without_namespaces()
     if not PACKAGES.is_dir():
         pytest.skip("needs the packages that .ci/long downloads")
     with rented_servers(tmp_path, {NAME: SERVERS[NAME]}, suite="trixie") as made:
         made.add_record("shop.example.com", SERVERS[NAME])
         server = made.machines[NAME]
-        server.apt("install python3-venv")
+        server.apt("install pipx")
         server.shell("ln -sf pts/ptmx /dev/ptmx")  # The installer only asks in a terminal.
         server.write(f"{CLONE}/compose.yaml", readme_blocks()[0])
         yield made
@@ -54,9 +55,9 @@ def type_in_clone(rented: Rented, command: str) -> str:
     return ran.stdout
 
 
-def follow_readme(rented: Rented) -> None:
+def follow_readme(rented: Rented, get_command: str) -> None:
     """Install the clone and deploy the site. Then store an order in its database."""
-    get_command, install, up = readme_blocks()[1]
+    _, install, up = readme_blocks()[1]
     type_in_clone(rented, get_command)
     in_terminal = shlex.join(["script", "--quiet", "--return", "--command", f"{install} {AUTHORITY}", "/dev/null"])
     assert "Install docker.io" in type_in_clone(rented, f"echo y | {in_terminal}")
@@ -91,7 +92,7 @@ def losing_no_request(rented: Rented) -> Iterator[None]:
 @pytest.mark.release("tutorial")
 def test_the_readme_leads_to_a_trusted_site_that_survives_a_reboot(rented: Rented) -> None:
     copy_sources(rented.machines[NAME].path(CLONE))
-    follow_readme(rented)
+    follow_readme(rented, readme_blocks()[1][0])
     check_reboot(rented)
 
 
@@ -103,7 +104,9 @@ def test_a_released_server_is_upgraded_and_rolled_back_to_its_first_release_with
     clone = server.path(CLONE)
     archive = subprocess.check_output(["git", "-C", ROOT, "archive", RELEASED])
     subprocess.run(["tar", "-x", "-C", clone], input=archive, check=True)
-    follow_readme(rented)
+    server.use_earlier_wheels("trixie")
+    follow_readme(rented, RELEASED_GET_COMMAND)
+    server.use_packages_of("trixie")
     compose, (get_command, install, up) = readme_blocks()
     changed = compose.replace("  web:\n", "  web:\n    environment: {RELEASE: second}\n")
     server.write(f"{CLONE}/compose.yaml", changed)
@@ -112,7 +115,8 @@ def test_a_released_server_is_upgraded_and_rolled_back_to_its_first_release_with
     replicas = server.shell(REPLICAS)
     released_version = server.shell("raftyard --version")
 
-    shutil.rmtree(clone)
+    for package in ("actors", "api", "cli", "raftyard"):  # Like `git pull`, this leaves the old `.venv`.
+        shutil.rmtree(clone / package)
     copy_sources(clone)
     server.write(f"{CLONE}/compose.yaml", changed)
     type_in_clone(rented, get_command)

@@ -1,0 +1,79 @@
+"""Which Python the installer chooses for the service."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+
+import pytest
+from fresh_machine import Machine, fresh_machine
+from installed_server import MACHINE, write_files
+from network_hosts import skip_without_namespaces
+from python_mirror import DOWNLOADED, MIRROR, VERSION, offer_python
+
+from raftyard.cli.install.scripts import BUILD_SCRIPTS, script_path
+
+pytestmark = [pytest.mark.engines, pytest.mark.story, pytest.mark.timeout(300)]
+PYTHON = f"bin/python{VERSION}"
+
+
+@pytest.fixture(scope="module")
+def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
+    """Its PATH only has Debian's Python. Ours is in /srv/shared, in root's home, and in the home of a user."""
+    skip_without_namespaces()
+    with fresh_machine(tmp_path_factory.mktemp("server")) as machine:
+        write_files(machine.files, MACHINE)
+        offer_python(machine.files)
+        for name in BUILD_SCRIPTS:
+            shutil.copy(script_path(name), machine.files / "srv")
+        machine.start()
+        machine.shell("rm -f /usr/local/bin/python3* && mkdir -p /srv/shared /home/me && chmod 700 /root")
+        machine.shell(f"{sys.executable} -m tarfile --extract /{MIRROR}/python.tar.zst /tmp")
+        machine.shell("for folder in /srv/shared /root /home/me; do cp -a /tmp/python $folder; done")
+        machine.shell("chown daemon /home/me")
+        yield machine
+
+
+def provide(machine: Machine, preferred: str = "") -> subprocess.CompletedProcess[str]:
+    return machine.run(f"sh /srv/provide_python.sh 0 {preferred}")
+
+
+def test_a_python_for_all_users_is_kept_although_its_link_leads_through_roots_home(machine: Machine) -> None:
+    machine.shell("ln -s /srv/shared/python /root/linked")
+    assert provide(machine, f"/root/linked/{PYTHON}").stdout == f"/srv/shared/python/{PYTHON}\n"
+
+
+@pytest.mark.parametrize("preferred", ["", "/usr/bin/python3", f"/root/python/{PYTHON}", f"/home/me/python/{PYTHON}"])
+def test_the_path_is_searched_instead_of_using_an_old_private_or_foreign_one(machine: Machine, preferred: str) -> None:
+    machine.shell(f"ln -s /srv/shared/python/{PYTHON} /usr/local/bin")
+    provided = provide(machine, preferred)
+    machine.shell(f"rm /usr/local/{PYTHON}")
+
+    assert provided.stdout == f"/srv/shared/python/{PYTHON}\n"
+    assert not machine.path("/opt/raftyard").exists()
+
+
+def test_a_wrong_download_leaves_nothing_and_is_explained(machine: Machine) -> None:
+    archive = f"/{MIRROR}/python.tar.zst"
+    machine.shell(f"cp {archive} /tmp/archive && echo changed >>{archive}")
+    refused = provide(machine)
+    machine.shell(f"mv /tmp/archive {archive}")
+
+    assert (refused.returncode, refused.stdout) == (1, "")
+    assert f"/usr/local/{PYTHON}" in refused.stderr and "/etc/uv/uv.toml" in refused.stderr
+    assert not machine.path("/opt/raftyard").exists()
+
+
+def test_a_python_is_downloaded_once_and_again_if_it_is_damaged(machine: Machine) -> None:
+    provided = provide(machine)
+    assert provided.stdout == f"{DOWNLOADED}/{PYTHON}\n", provided.stderr
+    assert "downloading" in provided.stderr
+    assert provide(machine).stderr == ""
+
+    machine.shell(f": >{DOWNLOADED}/{PYTHON}")  # As after a power cut.
+
+    assert provide(machine).stdout == provided.stdout
+    assert machine.shell(f"{DOWNLOADED}/{PYTHON} -V").startswith(f"Python {VERSION}.")
+    assert machine.shell("ls -A /opt/raftyard") == f"python{VERSION}\n"
