@@ -1,4 +1,4 @@
-"""The real program does the same on every system. `.ci/long windows` runs this under Wine."""
+"""The real program does the same on every system. On macOS or Windows, run `pytest tests/portable`."""
 
 import re
 import subprocess
