@@ -87,7 +87,7 @@ def run(options: Options) -> dict[str, Any]:
         for project in PROJECTS:
             machine.shell(f"cd /srv/{project} && {' '.join(compose)} up -d --wait")
         under_compose = sample(_time_reboot_s(machine, "Compose") for _ in range(runs))
-        machine.shell(f"cd /srv && python3 -m venv .venv && .venv/bin/pip install --no-compile {wheel.name}")
+        machine.shell(f"cd /srv && {sys.executable} -m venv .venv && .venv/bin/pip install --no-compile {wheel.name}")
         machine.shell("/srv/.venv/bin/raftyard install --yes")
         for project in PROJECTS:
             machine.shell(f"cd /srv/{project} && raftyard up --yes")
