@@ -12,6 +12,9 @@ from raftyard.actors import Live, Replicated, SharedState, SystemClosed
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import DataFolder
 
+# Python warns of a fork in a process with threads, which is what these tests are about.
+pytestmark = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+
 
 def in_fork(act: Callable[[], object]) -> str:
     """What `act` returns or raises in a forked process."""

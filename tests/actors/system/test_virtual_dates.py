@@ -73,6 +73,7 @@ def test_the_clocks_with_ids_follow_virtual_time_unless_they_measure_work(system
         time.clock_gettime(time.CLOCK_THREAD_CPUTIME_ID)
 
 
+@pytest.mark.filterwarnings("ignore:The default datetime adapter")  # Programs under test still rely on it.
 def test_dates_are_instances_of_the_real_class(system):
     class Stamp(datetime):
         pass
