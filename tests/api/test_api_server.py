@@ -88,7 +88,7 @@ def threads() -> list[str]:
 
 
 def open_files() -> int:
-    """Windows has no such folder, and under Wine it lists the files of all programs."""
+    """Windows has no such folder."""
     return 0 if os.name == "nt" else len(os.listdir("/dev/fd"))
 
 

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 from project_paths import ROOT
+from released_versions import released_command
 from yard_process import YardProcess
 
 from benchmarks import UsageError, _earlier_packages
 from benchmarks._earlier_packages import find_earlier_packages
-from tests.engines.released_versions import released_command
 
 RELEASE_LINES = re.findall(r"^Released .*", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)
 FIRST_BUILD = "43aa7ded"
