@@ -9,8 +9,8 @@ import typing
 # clone that was updated after its installation. The module's syntax must therefore remain valid in Python 3.6.
 if sys.version_info < (3, 15):
     raise SystemExit(
-        f"Raftyard needs Python 3.15 or later, not {sys.version_info[0]}.{sys.version_info[1]}; install it, run "
-        "`python3.15 -m venv --clear .venv`, and install Raftyard with `.venv/bin/pip`."
+        f"Raftyard needs Python 3.15 or later, not {sys.version_info[0]}.{sys.version_info[1]}; create an environment "
+        "with `pipx run uv venv --clear --seed --python 3.15`, and install Raftyard with `.venv/bin/pip`."
     )
 
 __all__ = ["CannotStart", "Yard"]
