@@ -64,7 +64,7 @@ set -e
 rm -rf /etc/apt/sources.list.d/* /var/lib/apt/lists/* /var/lib/docker/* /usr/sbin/policy-rc.d /usr/local/bin/docker
 rm -f /etc/ssh/sshd_not_to_be_run /etc/ssh/ssh_host_*
 sed -i s#:/root:#:/home/root:# /etc/passwd
-mkdir -p -m 700 /home/root/.ssh
+mkdir -p /home/root/.ssh && chmod 700 /home/root /home/root/.ssh
 ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
 systemctl enable ssh
 systemctl restart ssh

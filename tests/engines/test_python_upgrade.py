@@ -49,13 +49,14 @@ def rented(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rented]:
         first, *others = SERVERS
         for name in SERVERS:
             rented.machines[name].use_earlier_wheels("bookworm")
+            rented.machines[name].shell("mkdir /srv/backups")
         rented.machines[first].apt("install python3-venv")
         typed(rented, first, "python3 -m venv .venv && .venv/bin/pip install -q /srv/debian/bookworm/earlier.tar")
         typed(rented, first, ".venv/bin/raftyard install --yes")
         for name in others:
             typed(rented, first, f"raftyard install root@{SERVERS[name]} --yes")
         rented.machines[first].write("/home/root/compose.yaml", SHOP)
-        typed(rented, first, f"raftyard up && {REDIS} set order teapot")
+        typed(rented, first, f"raftyard up --yes && {REDIS} set order teapot")
         wait_until_well(rented)
 
         for name in SERVERS:
