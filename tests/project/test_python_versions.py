@@ -28,6 +28,6 @@ def test_an_older_python_is_told_what_to_do(file: str, monkeypatch: pytest.Monke
     monkeypatch.setattr(sys, "version_info", (major, minor - 1, 4, "final", 0))
     monkeypatch.delitem(sys.modules, "raftyard", raising=False)
     monkeypatch.delitem(sys.modules, "raftyard.cli", raising=False)
-    advice = f"needs Python {REQUIRED} or later, not {major}.{minor - 1}; .*python{REQUIRED} -m venv"
+    advice = f"needs Python {REQUIRED} or later, not {major}.{minor - 1}; .*--python {REQUIRED}"
     with pytest.raises(SystemExit, match=advice):
         runpy.run_path(str(ROOT / file))
