@@ -49,6 +49,9 @@ class Ends:
                 end.shutdown(socket.SHUT_WR)
         for thread in self._threads:
             thread.join()
+        for _, writer in self._files:
+            with suppress(OSError):  # It may hold data that can no longer be sent.
+                writer.close()
         for end in self._sockets:
             end.close()
 
