@@ -216,7 +216,19 @@ function box(name, model, { boxes, held }, leader, picked, whyNot, act) {
     at.votes || 'worker',
   ];
   const load = node.load ?? held.get(name) ?? 0, why = whyNot[node.address];
-  const says = `${name}: ${what}, ${load} of ${plural(node.capacity ?? 0, 'slot')} used${why ? `; ${why}` : ''}`;
+  const showsWhy = at.votes && why;
+  // The followers have the term of their leader, so only a term that differs is news.
+  const isTermNews = term != null && (claim || (leader && term !== leader.term));
+  const showsTerm = at.votes && !why && isTermNews && at.width > 150;
+  // The label begins with the visible text, so that a user of speech input can select the node by reading it out.
+  const facts = [
+    showsWhy && why,
+    what,
+    showsTerm && `term ${term}`,
+    `${load} of ${plural(node.capacity ?? 0, 'slot')} used`,
+    !showsWhy && why,
+  ];
+  const says = `${name}: ${facts.filter(Boolean).join(', ')}`;
   return h(
     'g',
     {
@@ -230,7 +242,8 @@ function box(name, model, { boxes, held }, leader, picked, whyNot, act) {
     h('rect', { class: 'frame', width: at.width, height: at.height, rx: at.width > 40 ? 5 : 1 }),
     at.votes && [
       h('path', { class: 'head', d: `M0 22V5q0 -5 5 -5H${at.width - 5}q5 0 5 5V22z` }),
-      h('text', { class: 'name', x: 8, y: 15.5 }, fitted(name, at.width - 30, 12)),
+      // SVG does not draw the spaces around a text. They separate the words for assistive technology.
+      h('text', { class: 'name', x: 8, y: 15.5 }, fitted(name, at.width - 30, 12), ' '),
       h('path', { class: 'opens', d: `M${at.width - 17} 9.5l4 4l4 -4` }),
       why
         ? h(
@@ -239,15 +252,14 @@ function box(name, model, { boxes, held }, leader, picked, whyNot, act) {
           h('div', null, why),
         )
         : h('text', { class: 'role', x: 8, y: 37 }, isFailing ? '× ' : isWell && '✓ ', what),
-      // The followers have the term of their leader, so only a term that differs is news.
-      !why && term != null && (claim || (leader && term !== leader.term)) && at.width > 150 &&
-      h('text', { class: 'fact', x: at.width - 8, y: 37 }, `term ${term}`),
+      showsTerm && h('text', { class: 'fact', x: at.width - 8, y: 37 }, ` term ${term}`),
     ],
     !at.votes && at.width > 30 &&
       h(
         'text',
         { class: 'name', x: 4, y: 12 },
         fitted(at.width > 100 ? name : name.replace(/^\D*/, '') || name, at.width - 6, 12),
+        ' ',
       ),
     !at.votes && at.width > 60 && h('text', { class: 'fact', x: at.width - 4, y: 12 }, what === 'worker' ? '' : what),
     gauge(at, load / (node.capacity || 1)),
