@@ -26,7 +26,11 @@ services:
 volumes:
   data:
     x-raftyard:
-      backup: {schedule: "30 3 1 1 *", to: /srv/backups, password: teapot}
+      backup:
+        schedule: "30 3 1 1 *"
+        to: s3:http://s3.example.com:9000/shop-backups
+        password: teapot
+        environment: {AWS_ACCESS_KEY_ID: ACCESS-KEY-ID, AWS_SECRET_ACCESS_KEY: SECRET-ACCESS-KEY}
 """
 UPGRADE = ".venv/bin/raftyard upgrade --user root"
 REDIS = "raftyard exec shop_db -- redis-cli"
@@ -49,14 +53,13 @@ def rented(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rented]:
         first, *others = SERVERS
         for name in SERVERS:
             rented.machines[name].use_earlier_wheels("bookworm")
-            rented.machines[name].shell("mkdir /srv/backups")
         rented.machines[first].apt("install python3-venv")
         typed(rented, first, "python3 -m venv .venv && .venv/bin/pip install -q /srv/debian/bookworm/earlier.tar")
         typed(rented, first, ".venv/bin/raftyard install --yes")
         for name in others:
             typed(rented, first, f"raftyard install root@{SERVERS[name]} --yes")
         rented.machines[first].write("/home/root/compose.yaml", SHOP)
-        typed(rented, first, f"raftyard up --yes && {REDIS} set order teapot")
+        typed(rented, first, f"raftyard up && {REDIS} set order teapot")
         wait_until_well(rented)
 
         for name in SERVERS:
