@@ -8,11 +8,17 @@ folder=$1 helper=$2 version=${1##*python} work=$1.new
 
 uv() { "$work/uv/bin/uv" --no-cache --system-certs "$@"; }
 
+# If the first download fails, the parent folder is empty, and goes too.
+clean_up() {
+    rm -rf "$work"
+    rmdir "${folder%/*}" 2>/dev/null || true
+}
+
 # The service and a user may both try to repair it.
 mkdir -p "${folder%/*}"
 exec 9<"${folder%/*}"
 flock 9
-trap 'rm -rf "$work"; rmdir --ignore-fail-on-non-empty "${folder%/*}"' EXIT
+trap clean_up EXIT
 trap 'exit 1' INT TERM HUP
 rm -rf "$work"
 

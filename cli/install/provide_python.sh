@@ -46,6 +46,7 @@ install_venv_module() {
 download() (
     environment=$(mktemp -d) || exit
     trap 'rm -rf "$environment"' EXIT
+    trap 'exit 1' INT TERM HUP
     rm -f "$downloaded/release" # A Python that is already there is damaged, and must not count as up to date.
     python3 -m venv "$environment" && sh "$scripts/download_python.sh" "$downloaded" "$environment/bin/python"
 )
@@ -58,8 +59,9 @@ fi
 download >&2
 exit_if_found
 cat >&2 <<END
-raftyard: $(uname -n) has no Python $version for the service, and could not download one. Let it reach PyPI and
-releases.astral.sh, name mirrors in /etc/pip.conf and /etc/uv/uv.toml, or install Python $version yourself as
-/usr/local/bin/python$version. It has to belong to root, and all users must be able to run it.
+raftyard: $(uname -n) has no Python $version for the service, and could not download one; the reason is above.
+The download needs a few hundred MB in /opt/raftyard. It comes from PyPI and releases.astral.sh, or from the mirrors
+in /etc/pip.conf and /etc/uv/uv.toml. You can also install Python $version yourself, as /usr/local/bin/python$version.
+It has to belong to root, and all users must be able to run it.
 END
 exit 1

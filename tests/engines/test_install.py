@@ -49,7 +49,7 @@ def test_a_system_without_our_python_gets_one_that_the_service_cannot_change(ser
 
     assert executable == f"{DOWNLOADED}/bin/python{VERSION}\n"
     assert server.shell(f"runuser -u raftyard -- find {DOWNLOADED} -writable") == ""
-    assert server.shell(f"ls {DOWNLOADED}/lib/python{VERSION}/json/__pycache__"), "every start would compile it"
+    assert server.shell(f"ls {DOWNLOADED}/lib/python{VERSION}/__pycache__/wave.*"), "every start would compile it"
 
 
 def test_the_readme_leads_to_a_site_and_to_addresses_that_survive_updates(server: Machine) -> None:
@@ -106,6 +106,15 @@ def test_the_second_installation_only_applies_changed_settings(server: Machine) 
     environment = server.shell(f"cat /proc/$({process} --value)/environ").split("\0")
     assert {"KEY_FILE=/etc/raftyard/key", 'NOTE=a\\b"c $d'} <= set(environment)
     assert "it is encrypted" in server.shell("raftyard backup /tmp/monday.raftyard")
+
+
+def test_the_installer_replaces_its_damaged_python(server: Machine) -> None:
+    server.shell(f"rm {DOWNLOADED}/lib/python{VERSION}/ssl.py")
+
+    assert "Raftyard runs" in server.shell("raftyard install")
+
+    assert server.path(f"{DOWNLOADED}/lib/python{VERSION}/ssl.py").exists()
+    until(lambda: running(server) == 2 and is_well(server), PATIENCE_S)
 
 
 def test_another_machine_joins_and_is_upgraded_over_ssh(server: Machine, other: Machine) -> None:

@@ -9,14 +9,16 @@ from collections.abc import Iterator
 
 import pytest
 from fresh_machine import Machine, fresh_machine
-from installed_server import MACHINE, write_files
+from installed_server import MACHINE, PATIENCE_S, write_files
 from network_hosts import skip_without_namespaces
 from python_mirror import DOWNLOADED, MIRROR, VERSION, offer_python
+from waiting import until
 
 from raftyard.cli.install.scripts import BUILD_SCRIPTS, script_path
 
 pytestmark = [pytest.mark.engines, pytest.mark.story, pytest.mark.timeout(300)]
 PYTHON = f"bin/python{VERSION}"
+ARCHIVE = f"/{MIRROR}/python.tar.zst"
 
 
 @pytest.fixture(scope="module")
@@ -30,7 +32,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
             shutil.copy(script_path(name), machine.files / "srv")
         machine.start()
         machine.shell("rm -f /usr/local/bin/python3* && mkdir -p /srv/shared /home/me && chmod 700 /root")
-        machine.shell(f"{sys.executable} -m tarfile --extract /{MIRROR}/python.tar.zst /tmp")
+        machine.shell(f"{sys.executable} -m tarfile --extract {ARCHIVE} /tmp")
         machine.shell("for folder in /srv/shared /root /home/me; do cp -a /tmp/python $folder; done")
         machine.shell("chown daemon /home/me")
         yield machine
@@ -56,13 +58,24 @@ def test_the_path_is_searched_instead_of_using_an_old_private_or_foreign_one(mac
 
 
 def test_a_wrong_download_leaves_nothing_and_is_explained(machine: Machine) -> None:
-    archive = f"/{MIRROR}/python.tar.zst"
-    machine.shell(f"cp {archive} /tmp/archive && echo changed >>{archive}")
+    machine.shell(f"cp {ARCHIVE} /tmp/archive && echo changed >>{ARCHIVE}")
     refused = provide(machine)
-    machine.shell(f"mv /tmp/archive {archive}")
+    machine.shell(f"mv /tmp/archive {ARCHIVE}")
 
     assert (refused.returncode, refused.stdout) == (1, "")
     assert f"/usr/local/{PYTHON}" in refused.stderr and "/etc/uv/uv.toml" in refused.stderr
+    assert not machine.path("/opt/raftyard").exists()
+
+
+def test_an_interrupted_download_leaves_nothing(machine: Machine) -> None:
+    machine.shell(f"mv {ARCHIVE} /tmp/archive && mkfifo {ARCHIVE}")  # The download never ends.
+    machine.shell("systemd-run --unit download --property KillMode=process sh /srv/provide_python.sh 0")
+    until(lambda: machine.run("pgrep --full '[p]ython install'").returncode == 0, PATIENCE_S)
+
+    machine.shell("systemctl kill --signal INT download")  # Like Ctrl-C, this reaches all of its processes.
+
+    until(lambda: machine.run("pgrep --full '[_]python.sh'").returncode == 1, PATIENCE_S)
+    machine.shell(f"mv /tmp/archive {ARCHIVE}")
     assert not machine.path("/opt/raftyard").exists()
 
 
