@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from project_paths import ROOT
 from released_versions import released_command
+from waiting import PATIENCE_S, attempts
 from yard_process import YardProcess
 
 from benchmarks import UsageError, _earlier_packages
@@ -21,9 +22,13 @@ COMMITS = [commit for commit in re.findall(r"`([0-9a-f]{8})`", "\n".join(RELEASE
 @pytest.mark.parametrize("commit", COMMITS)
 def test_a_release_answers_a_request_that_waits(tmp_path, commit):
     yard = YardProcess(tmp_path, "serve", python="sh", program=Path(released_command(commit, tmp_path)))
+    node = {"host": "localhost", "port": str(yard.base + 1)}
     try:
         yard.wait_for_line("leads cluster 0")
-        removed = yard.call("DELETE", "/clusters/0/nodes", {"host": "localhost", "port": str(yard.base + 1)})
+        for _ in attempts(PATIENCE_S):
+            removed = yard.call("DELETE", "/clusters/0/nodes", node)
+            if removed.status != 503:  # The earliest releases print that line before their API knows the leader.
+                break
         assert removed.status == 200, removed
     finally:
         print(yard.stop()[1])
