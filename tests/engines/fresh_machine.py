@@ -7,8 +7,8 @@ import os
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from itertools import count
 from pathlib import Path
+from uuid import uuid4
 
 from waiting import until
 
@@ -18,7 +18,6 @@ PATIENCE_S = 60.0
 BOOT_S = 300.0
 """After an upgrade of the system, Raftyard installs itself again during the boot."""
 CGROUPS = next((one for one in map(Path, ("/sys/fs/cgroup/unified", "/sys/fs/cgroup")) if one.exists()), Path())
-NUMBERS = count(1)
 ENVIRONMENT = {"HOME": "/srv", "LANG": "C.UTF-8", "PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
 
 
@@ -30,7 +29,8 @@ class Machine:
         self.files = layers / "upper"
         """Where its files can be prepared before it starts."""
         self._layers, self._system = layers, system
-        self._cgroup = CGROUPS / f"raftyard-machine-{os.getpid()}-{next(NUMBERS)}"
+        # Parallel runs share the cgroups, and can have the same process ID in their own namespaces.
+        self._cgroup = CGROUPS / f"raftyard-machine-{uuid4().hex}"
         self._process: subprocess.Popen[bytes] | None = None
         self.pid = 0
         """The ID that its first process has on this machine."""
