@@ -23,7 +23,7 @@ MAX_WINDOWS_PROCESSES = 61
 def count_workers(root: Path = Path("/")) -> int:
     """Count how many more processes like this one the machine has processors and memory for, but at least one. The
     limits of a container are respected. `root` is the directory that contains `proc` and `sys`."""
-    processors = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    processors = os.process_cpu_count() or 1
     if IS_LINUX:
         own = _read_field(root / "proc/self/status", "VmRSS:", 1.0) * 1024
         free = min((_read_field(root / "proc/meminfo", "MemAvailable:", inf) * 1024, *_list_free_bytes(root)))

@@ -12,5 +12,5 @@ _MIB = 1024 * 1024
 def share_of_machine(nodes: int) -> dict[str, int]:
     """Divide the processors and memory of this machine equally among this many nodes, and return one share."""
     memory = memory_bytes()
-    processors = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    processors = os.process_cpu_count() or 1
     return {"cpu_milli": max(1, 1000 * processors // nodes), "memory_mib": max(1, memory // _MIB // nodes)}

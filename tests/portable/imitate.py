@@ -52,6 +52,7 @@ def imitate(system):
         hide_names(UNIX_ONLY)
         sys.modules.update(dict.fromkeys(UNIX_MODULES))
     hide_names(LINUX_ONLY)
+    os.process_cpu_count = os.cpu_count  # As on every system without sched_getaffinity.
     tempfile._O_TMPFILE_WORKS = False
     sys.modules["shutil"]._copyxattr = lambda *_, **__: None
     sys.addaudithook(hide_proc)

@@ -34,7 +34,7 @@ VERSION_1 = {"proc/self/cgroup": "4:memory:/docker/1\n3:cpu,cpuacct:/docker/1\n1
     ],
 )
 def test_the_tightest_limit_decides(files: dict, count: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(os, "sched_getaffinity", lambda _: set(range(16)), raising=False)
+    monkeypatch.setattr(os, "process_cpu_count", lambda: 16)
     for name, content in (MACHINE | files).items():
         file = tmp_path / (name if name.startswith("proc/") else f"sys/fs/cgroup/{name}")
         file.parent.mkdir(parents=True, exist_ok=True)
