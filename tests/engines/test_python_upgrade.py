@@ -23,6 +23,12 @@ services:
   db:
     image: redis:7
     volumes: ["data:/data"]
+    secrets: [key]
+    configs: [{source: motto, mode: 0444}]
+secrets:
+  key: {file: key.txt}
+configs:
+  motto: {content: tea}
 volumes:
   data:
     x-raftyard:
@@ -59,6 +65,7 @@ def rented(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rented]:
         for name in others:
             typed(rented, first, f"raftyard install root@{SERVERS[name]} --yes")
         rented.machines[first].write("/home/root/compose.yaml", SHOP)
+        rented.machines[first].write("/home/root/key.txt", "oolong")
         typed(rented, first, f"raftyard up && {REDIS} set order teapot")
         wait_until_well(rented)
 
@@ -121,6 +128,8 @@ def test_all_hosts_are_upgraded_without_a_restarted_replica_or_a_lost_request(re
     assert visits and [visit for visit in visits if not visit.startswith("Hostname: ")] == []
     assert printed.count(": upgraded") == len(SERVERS)
     assert all(python.startswith(DOWNLOADED) for python in ask_all(rented, PYTHON))
+    assert ask_all(rented, REPLICAS) == replicas
+    typed(rented, "server1", "raftyard up")
     assert ask_all(rented, REPLICAS) == replicas
 
 

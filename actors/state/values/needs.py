@@ -42,7 +42,7 @@ def needs_of(spec: ServiceSpec) -> Needs:
     resources = tuple(sorted((name, units) for name, units in more.items() if units))
     if not kept.gpus:
         return Needs(kept.slots, resources)
-    return Needs(kept.slots, resources, kept.gpus, kept.gpu_milli, kept.gpu_models)
+    return Needs(kept.slots, resources, kept.gpus, int(kept.gpu_milli), kept.gpu_models)
 
 
 def where_unset(resource: str) -> int:
