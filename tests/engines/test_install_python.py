@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 
 import pytest
@@ -30,10 +29,10 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
         offer_python(machine.files)
         for name in BUILD_SCRIPTS:
             shutil.copy(script_path(name), machine.files / "srv")
+        shutil.unpack_archive(machine.files / ARCHIVE.lstrip("/"), machine.files / "srv/shared")
         machine.start()
-        machine.shell("rm -f /usr/local/bin/python3* && mkdir -p /srv/shared /home/me && chmod 700 /root")
-        machine.shell(f"{sys.executable} -m tarfile --extract {ARCHIVE} /tmp")
-        machine.shell("for folder in /srv/shared /root /home/me; do cp -a /tmp/python $folder; done")
+        machine.shell("rm -f /usr/local/bin/python3* && mkdir -p /home/me && chmod 700 /root")
+        machine.shell("for home in /root /home/me; do cp -a /srv/shared/python $home; done")
         machine.shell("chown daemon /home/me")
         yield machine
 
