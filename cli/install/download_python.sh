@@ -10,6 +10,7 @@ uv() { "$work/uv/bin/uv" --no-cache --system-certs "$@"; }
 
 # If the first download fails, the parent folder is empty, and goes too.
 clean_up() {
+    trap '' INT TERM HUP # A repeated signal would also end `rm`.
     rm -rf "$work"
     rmdir "${folder%/*}" 2>/dev/null || true
 }
