@@ -74,7 +74,14 @@ def test_one_address_leads_to_healthy_replicas_and_prefers_local_ones(hosts: lis
         assert who_receives(sender, address, near, *far) is near
         here.replicas[near]["healthy"] = False
         here.tell()
-        until(lambda: who_receives(sender, address, near, *far) in far)
+
+        def is_answered_from_afar() -> bool:
+            try:
+                return who_receives(sender, address, near, *far) in far
+            except TimeoutError:  # An answer is lost if its flow moves at that moment.
+                return False
+
+        until(is_answered_from_afar)
         assert who_accepts(client, address, near, *far) in far
         accepted.sendall(b"the last answer")
         assert open_end.recv(99) == b"the last answer"
