@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from dotenv.parser import Binding, parse_stream
 
-from raftyard.actors.storage.installed_paths import SETTINGS
+from raftyard.actors.installed_paths import SETTINGS
 
 from .errors import Invalid
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import sys
 
+from raftyard.actors.installed_paths import UNIT
 from raftyard.actors.projects.sources import Sources, compose_files
-from raftyard.actors.storage.installed_paths import UNIT
 
 
 def is_help_wanted() -> bool:

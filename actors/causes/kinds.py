@@ -303,14 +303,6 @@ class StorageFull(Cause, frozen=True, kw_only=True):
     sentence = "{error}; free some space{more}"
 
 
-class MemberNeeded(Cause, frozen=True, kw_only=True):
-    """A replicated state machine would lose its majority."""
-
-    member: str
-    why: str
-    sentence = "{member} cannot be replaced now: {why}"
-
-
 # -- scenarios
 
 

@@ -18,6 +18,7 @@ from typing import Any, TypeVar, get_type_hints
 import msgspec
 
 from . import kinds
+from .core import STORAGE_FULL
 from .kinds import Allowance, Cause, NotAllowed, Quote
 
 _Kind = TypeVar("_Kind", bound=Cause)
@@ -60,8 +61,7 @@ FORMATS: dict[type[Cause], tuple[str, ...]] = {
     ),
     kinds.DiskFull: ("the disk of {path} is full",),
     kinds.ChaosFault: ("chaos {number}: {fault}",),
-    kinds.MemberNeeded: ("{member} cannot be replaced now: {why}",),
-    kinds.StorageFull: ("{error}; free some space{more}",),
+    kinds.StorageFull: (STORAGE_FULL,),
     kinds.ImageNotPulled: ("{context}image {image} cannot be pulled: {answer}",),
 }
 """The text formats of each kind. A cause is written in the first format that contains all of its non-empty fields.
@@ -135,13 +135,6 @@ def split_advice(text: str) -> tuple[str, str]:
     """Divide a transmitted problem into what is wrong and what to do, which follows the first semicolon."""
     what, _, advice = text.partition("; ")
     return what, advice
-
-
-def split_last_advice(text: str) -> tuple[str, str]:
-    """Split a text into problem and advice at the last semicolon, for problems that may contain semicolons
-    themselves."""
-    what, _, advice = text.rpartition("; ")
-    return (what, advice) if what else (advice, "")
 
 
 def without_advice_mark(quote: str) -> str:

@@ -14,8 +14,9 @@ from ..messages import Message
 from ..messages.conditions import HOST_CONDITIONS, ProbeResult
 from ..messages.disks import CheckDisk, DiskChecked, DiskRepaired
 from ..replicas.engine_messages import engine_actor
-from ..storage.host_disk import HostDisk, SimulatedDisk
+from ..storage.simulated_disk import SimulatedDisk
 from ..system import Actor
+from .data_disk import HostDisk, find_fault
 
 CHECK_S = 10.0
 CHECK_AGAIN_S = 2.0
@@ -104,4 +105,4 @@ class DiskChecker(Actor):
         if isinstance(self._disk, SimulatedDisk) and self._disk.fault == "frozen":
             self.context.after(CHECK_AGAIN_S, message)
         else:
-            self.context.send(self._probe, DiskChecked(fault=self._disk.find_fault()))
+            self.context.send(self._probe, DiskChecked(fault=find_fault(self._disk)))

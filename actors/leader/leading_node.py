@@ -7,12 +7,12 @@ from typing import Protocol
 
 from ..messages import LeaderView, Message, NodeSpec
 from ..messages.conditions import Condition
+from ..other_hosts.host_table import ReplicaSign
 from ..raft.core import Raft
 from ..raft.events import Event
 from ..raft.roll import Roll
 from ..state.machine import ClusterState
 from ..system import Context, Timer
-from ..transport.host_table import ReplicaSign
 
 
 class LeadingNode(Protocol):

@@ -14,7 +14,7 @@ from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
-from ..storage.installed_paths import PROGRAMS
+from ..installed_paths import PROGRAMS
 from .compose_versions import SYSTEM_COMMANDS, TIMEOUT_S, ask_compose_version
 
 OLDEST = (2, 20)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Protocol
 
-from ..causes.stored import split_last_advice
+from ..causes.core import split_last_advice
 from ..raft.core import Restored
 from ..raft.events import HardState, Persist, Snapshot
 from ..raft.membership import Membership, decode_membership

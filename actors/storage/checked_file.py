@@ -10,8 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 
-from ..causes.kinds import StorageFull
-from ..causes.stored import encode
+from ..causes.core import write_storage_full
 from .base import DiskUnwritable, StorageBroken, StorageDamaged
 from .disk_space import is_disk_full, is_disk_unwritable
 from .durable_files import replace_file
@@ -86,4 +85,4 @@ def broken(what: str) -> Iterator[None]:
     except OSError as error:
         text = f"{what}: {error.strerror}"
         kind = DiskUnwritable if is_disk_unwritable(error) else StorageBroken
-        raise kind(encode(StorageFull(error=text, more=" on the disk")) if is_disk_full(error) else text) from error
+        raise kind(write_storage_full(text, more=" on the disk") if is_disk_full(error) else text) from error

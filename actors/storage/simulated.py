@@ -11,13 +11,12 @@ from struct import Struct
 
 import msgspec
 
-from ..causes.kinds import StorageFull
-from ..causes.stored import encode
+from ..causes.core import write_storage_full
 from ..raft.core import Restored
 from ..raft.events import Persist, RandomStream, Snapshot
 from .base import StorageBroken, StorageDamaged
-from .host_disk import SimulatedDisk
 from .memory import MemoryStorage
+from .simulated_disk import SimulatedDisk
 
 
 class DiskFaults(msgspec.Struct, frozen=True, kw_only=True):
@@ -172,7 +171,7 @@ class SimulatedStorage:
     def _check_disk(self, *, is_full: bool = False) -> None:
         if is_full or self.disk.fault == "exhausted":
             self._is_open = False
-            raise StorageBroken(encode(StorageFull(error="the simulated disk is full")))
+            raise StorageBroken(write_storage_full("the simulated disk is full"))
         if self.disk.fault == "read-only":
             self._is_open = False
             raise StorageBroken("the simulated disk is read-only; repair it")

@@ -20,15 +20,15 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.other_hosts import hosts_file
+from raftyard.actors.other_hosts.hosts_file import HostsFile
 from raftyard.actors.problems.words import counted
 from raftyard.actors.raft.core import Restored
 from raftyard.actors.raft.events import HardState
 from raftyard.actors.raft.membership import Membership, member_id, name_of
-from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.base import StorageBroken, membership_before
 from raftyard.actors.storage.durable_files import make_folder, replacing
 from raftyard.actors.storage.folder import ClusterFolder, DataFolder, HomeFile, new_life, node_file
-from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.actors.storage.sqlite import SqliteStorage, copy_storage
 from raftyard.api.calling.http_client import NoServer
 from raftyard.build import build_version

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from raftyard.actors.installed_paths import DATA, SETTINGS
 from raftyard.actors.portable.machine import user_id
 from raftyard.actors.projects.server_folder import is_server_folder
-from raftyard.actors.storage.installed_paths import DATA, SETTINGS
 from raftyard.server.settings import Settings, load
 
 

@@ -10,13 +10,13 @@ from shlex import quote
 
 import click
 
+from raftyard.actors.installed_paths import DATA, SETTINGS, UNIT, USER
+from raftyard.actors.other_hosts import hosts_file
 from raftyard.actors.problems.words import some
 from raftyard.actors.runtimes.permissions import Permission, write_permissions
-from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.actors.storage.installed_paths import DATA, SETTINGS, UNIT, USER
 from raftyard.server.archive import ClusterArchive
 from raftyard.server.encryption_key import open_cipher
 from raftyard.server.runtimes import FOLDER

@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from raftyard.actors.leader import VOTERS
+from raftyard.actors.other_hosts import hosts_file
+from raftyard.actors.other_hosts.hosts_file import HostsFile
 from raftyard.actors.raft import sessions
 from raftyard.actors.raft.core import Restored
 from raftyard.actors.raft.events import HardState
 from raftyard.actors.raft.membership import Membership, encode_membership
 from raftyard.actors.state.values import commands
-from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.base import StorageBroken, membership_before
 from raftyard.actors.storage.folder import ClusterFolder, DataFolder, HomeFile
-from raftyard.actors.storage.hosts_file import HostsFile
 
 from ..errors import Failed
 from .files import up_to_date

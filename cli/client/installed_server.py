@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from raftyard.actors.storage.installed_paths import ADDRESS, SETTINGS
+from raftyard.actors.installed_paths import ADDRESS, SETTINGS
 from raftyard.server.installed_settings import settings_of_installed_server
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 import click
 
-from raftyard.actors.storage.installed_paths import COMMAND, UNIT
+from raftyard.actors.installed_paths import COMMAND, UNIT
 from raftyard.api.calling.http_client import NoServer
 from raftyard.api.calling.relay import GREETING, Relay
 from raftyard.server.installed_settings import settings_of_installed_server

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import click
 
+from raftyard.actors.installed_paths import DATA, HOME, SETTINGS, UNIT
 from raftyard.actors.problems.words import counted
 from raftyard.actors.state.specs.domains import url_of
 from raftyard.actors.state.values.certificates import is_private
-from raftyard.actors.storage.installed_paths import DATA, HOME, SETTINGS, UNIT
 from raftyard.api.client import Client
 from raftyard.server.settings import Settings
 

@@ -8,11 +8,11 @@ from pathlib import Path
 
 from dotenv import dotenv_values
 
+from raftyard.actors.installed_paths import DATA, FIRST_START
+from raftyard.actors.other_hosts import hosts_file
 from raftyard.actors.portable.ip_addresses import source_address
-from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.durable_files import replace_file
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.actors.storage.installed_paths import DATA, FIRST_START
 from raftyard.actors.transport.interface import split
 from raftyard.api.client import Client
 from raftyard.api.security import is_loopback
@@ -75,7 +75,7 @@ def _is_member(token: str, settings: Settings) -> bool:
     another cluster."""
     if not DATA.exists():
         return False
-    from raftyard.actors.transport.joining import Token
+    from raftyard.actors.other_hosts.joining import Token
 
     file = hosts_file.read(DATA, cipher_of(settings))
     if (file is None or not file.hosts.founder) and not DataFolder(DATA).clusters():

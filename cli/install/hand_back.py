@@ -9,8 +9,8 @@ from collections.abc import Mapping
 import click
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.installed_paths import DATA
 from raftyard.actors.projects.server_host import ServerHost
-from raftyard.actors.storage.installed_paths import DATA
 from raftyard.projects.local_engine import LocalEngine
 from raftyard.server.setting_values import SettingError
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import click
 
-from raftyard.actors.storage.installed_paths import CURRENT, FIRST_START, USER
+from raftyard.actors.installed_paths import CURRENT, FIRST_START, USER
 from raftyard.server.settings import Settings
 
 from ..client.installed_server import installed_client

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import click
 
-from raftyard.actors.storage.installed_paths import PROGRAMS
+from raftyard.actors.installed_paths import PROGRAMS
 
 from ..errors import Failed
 from ..system_command import run

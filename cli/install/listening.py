@@ -10,8 +10,8 @@ from contextlib import suppress
 import click
 
 from raftyard.actors.errors import InvalidRequest, RaftyardError
+from raftyard.actors.other_hosts.routes import remote_ip
 from raftyard.actors.portable.ip_addresses import is_own, is_private, main_address
-from raftyard.actors.transport.routes import remote_ip
 from raftyard.server.host_addresses import find_peer_host
 from raftyard.server.settings import Settings
 

@@ -12,12 +12,12 @@ from pathlib import Path
 from string import Template
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
 from raftyard.actors.portable.machine import IS_LINUX
 from raftyard.actors.problems.kinds import problem
 from raftyard.actors.responses import ProblemView
 from raftyard.actors.runtimes.updated_code import find_replaced_code
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
-from raftyard.actors.storage.installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
 from raftyard.api.calling.polling import poll, wait_until
 from raftyard.api.client import Client
 

@@ -9,9 +9,9 @@ from urllib.parse import urlsplit
 import click
 
 from raftyard.actors.errors import RaftyardError
+from raftyard.actors.other_hosts.routes import remote_ip, with_ip
 from raftyard.actors.portable.ip_addresses import is_own, main_address
 from raftyard.actors.transport.interface import split
-from raftyard.actors.transport.routes import remote_ip, with_ip
 from raftyard.api.client import Client
 from raftyard.server.installed_settings import settings_of_installed_server
 

@@ -18,9 +18,9 @@ from tempfile import TemporaryDirectory
 
 import click
 
+from raftyard.actors.installed_paths import COMMAND, CURRENT, PROGRAMS, SCRIPTS, SUDO_COMMAND
 from raftyard.actors.portable.files import sync_folder
 from raftyard.actors.storage.durable_files import make_folder, replace_file
-from raftyard.actors.storage.installed_paths import COMMAND, CURRENT, PROGRAMS, SCRIPTS, SUDO_COMMAND
 
 from ..errors import Failed
 from ..system_command import run

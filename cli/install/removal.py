@@ -7,8 +7,7 @@ import shutil
 from contextlib import suppress
 
 from raftyard.actors.errors import RaftyardError
-from raftyard.actors.storage.durable_files import replace_file
-from raftyard.actors.storage.installed_paths import (
+from raftyard.actors.installed_paths import (
     ADDRESS,
     COMMAND,
     DATA,
@@ -24,6 +23,7 @@ from raftyard.actors.storage.installed_paths import (
     UNIT,
     USER,
 )
+from raftyard.actors.storage.durable_files import replace_file
 from raftyard.api.calling.polling import wait_until
 from raftyard.server.setting_values import SettingError
 

@@ -6,8 +6,8 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 
+from raftyard.actors.installed_paths import COMMAND, CURRENT, FIRST_START, REJECTED, SETTINGS, UNIT
 from raftyard.actors.storage.durable_files import PUBLIC, replace_file
-from raftyard.actors.storage.installed_paths import COMMAND, CURRENT, FIRST_START, REJECTED, SETTINGS, UNIT
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Failed

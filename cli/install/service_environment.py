@@ -8,8 +8,8 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+from raftyard.actors.installed_paths import ADDRESS, ENVIRONMENT, SETTINGS
 from raftyard.actors.storage.durable_files import PUBLIC, replace_file
-from raftyard.actors.storage.installed_paths import ADDRESS, ENVIRONMENT, SETTINGS
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Invalid

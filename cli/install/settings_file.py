@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from raftyard.actors.installed_paths import DATA, ENVIRONMENT, HOME, SETTINGS, UNIT
 from raftyard.actors.storage.durable_files import make_folder, replace_file
-from raftyard.actors.storage.installed_paths import DATA, ENVIRONMENT, HOME, SETTINGS, UNIT
 from raftyard.actors.storage.text_files import read_text
 from raftyard.server.encryption_key import open_cipher
 from raftyard.server.errors import KeyUnusable

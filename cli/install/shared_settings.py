@@ -8,8 +8,8 @@ from pathlib import Path
 
 import click
 
+from raftyard.actors.installed_paths import HOME, SETTINGS
 from raftyard.actors.storage.durable_files import PUBLIC, make_folder, replace_file
-from raftyard.actors.storage.installed_paths import HOME, SETTINGS
 from raftyard.actors.storage.text_files import read_text
 
 from ..errors import Failed

@@ -6,7 +6,7 @@ import os
 import sqlite3
 import sys
 
-from raftyard.actors.storage.installed_paths import DATA
+from raftyard.actors.installed_paths import DATA
 from raftyard.server.settings import Settings
 
 from .output import prints_to_journal

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 
 import click
 
+from raftyard.actors.installed_paths import COMMAND
 from raftyard.actors.projects.needs import Need
-from raftyard.actors.storage.installed_paths import COMMAND
 from raftyard.api.client import Client
 from raftyard.projects.document import PreparedProject, compose_document
 from raftyard.projects.options import AccessOptions

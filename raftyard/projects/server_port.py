@@ -9,12 +9,12 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from raftyard.actors.installed_paths import DATA
 from raftyard.actors.parsing.compose.network import read_ports
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.problems.loopback import is_loopback
 from raftyard.actors.projects.binds import listed
 from raftyard.actors.projects.errors import ProjectError
-from raftyard.actors.storage.installed_paths import DATA
 from raftyard.api.client import Client
 from raftyard.server.installed_settings import settings_of_installed_server
 

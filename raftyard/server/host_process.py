@@ -12,17 +12,17 @@ from raftyard.actors.errors import Conflict
 from raftyard.actors.frontdoor.nodes.admission import HostCopied, JoinAttempt
 from raftyard.actors.host.pending_writes import WriteFile
 from raftyard.actors.messages import HOST, cluster_actor
+from raftyard.actors.other_hosts import hosts_file
+from raftyard.actors.other_hosts.host_table import HostLost, HostTable
+from raftyard.actors.other_hosts.host_transport import HostTransport
+from raftyard.actors.other_hosts.hosts_file import HostsFile
+from raftyard.actors.other_hosts.joining import JoinAnswer, Token, ask_to_join, public_key
+from raftyard.actors.other_hosts.knocking import knock_at_host
+from raftyard.actors.other_hosts.routes import Routes, remote_ip
 from raftyard.actors.state.nodes.hosts import HostRecord
-from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.actors.storage.hosts_file import HostsFile
-from raftyard.actors.transport.host_table import HostLost, HostTable
-from raftyard.actors.transport.host_transport import HostTransport
 from raftyard.actors.transport.interface import split
-from raftyard.actors.transport.joining import JoinAnswer, Token, ask_to_join, public_key
-from raftyard.actors.transport.knocking import knock_at_host
-from raftyard.actors.transport.routes import Routes, remote_ip
 
 from .host_addresses import resolve_host
 

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from raftyard.actors import Live, errors
+from raftyard.actors.other_hosts import hosts_file
+from raftyard.actors.other_hosts.hosts_file import HostsFile
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 from raftyard.actors.state.values.commands import RULES
-from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.actors.transport.interface import split
 from raftyard.api.formats.addresses import in_url
 from raftyard.build import build_version
@@ -52,7 +52,7 @@ def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder
     """Handle `raftyard join` on a host that is already a member. Usually the user has just repeated the original
     command, which changes nothing. But if all hosts have new addresses, another host's join command says where that
     host is now, and this host learns the other addresses from it."""
-    from raftyard.actors.transport.joining import Token, ask_to_join
+    from raftyard.actors.other_hosts.joining import Token, ask_to_join
 
     token = Token.read(order.token)
     known = next((host for host in file.hosts.all if host.key.encode() == token.key), None)
@@ -102,7 +102,7 @@ def open_host(
     if data is None:
         raise JoinFailed("a cluster on several hosts stores its data; omit --ephemeral")
     try:
-        from raftyard.actors.transport.joining import new_key, public_key
+        from raftyard.actors.other_hosts.joining import new_key, public_key
 
         from .host_process import HostProcess
     except ModuleNotFoundError as error:

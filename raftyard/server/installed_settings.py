@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from raftyard.actors.storage.installed_paths import DATA, SETTINGS
+from raftyard.actors.installed_paths import DATA, SETTINGS
 from raftyard.actors.storage.text_files import read_text
 
 from . import tokens

@@ -37,6 +37,7 @@ from raftyard.actors.ingress.domains.issuer import LocalIssuer
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.domains.taken_ports import TakenPorts
 from raftyard.actors.ingress.ports.proxy_process import OTHER_FAMILY, ProxyProcess
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.portable.machine import IS_WINDOWS
 from raftyard.actors.problems.words import counted
 from raftyard.actors.runtimes.containers.access.policy import Policy
@@ -45,7 +46,6 @@ from raftyard.actors.runtimes.output_store import OUTPUT, OutputLimits, OutputSt
 from raftyard.actors.storage.disk_space import Disk
 from raftyard.actors.storage.durable_files import make_folder
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.actors.transport.host_table import HostTable
 
 from .installation_id import installation_id
 from .notices import Tell, log_notice

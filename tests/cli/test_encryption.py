@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from raftyard.actors.messages import ClusterSpec
+from raftyard.actors.other_hosts import hosts_file
+from raftyard.actors.other_hosts.hosts_file import HostsFile
 from raftyard.actors.raft.core import Restored
 from raftyard.actors.raft.events import Persist, Snapshot, StorageDone
 from raftyard.actors.state.nodes.hosts import Hosts
-from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import ClusterFolder, DataFolder, HomeFile
-from raftyard.actors.storage.hosts_file import HostsFile
 from raftyard.cli.backups.files import CannotCopy, backup, restore
 from raftyard.server.encryption_key import add_key, open_cipher
 from raftyard.server.errors import KeyUnusable

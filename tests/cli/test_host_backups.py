@@ -12,6 +12,9 @@ from cluster_hosts import SECRET, ClusterHosts, identity, record
 from raftyard.actors.errors import UnknownCluster
 from raftyard.actors.leader.answers.previews import state_copies as copies
 from raftyard.actors.messages import ORCHESTRATOR
+from raftyard.actors.other_hosts import hosts_file
+from raftyard.actors.other_hosts.host_table import HostTable
+from raftyard.actors.other_hosts.hosts_file import HostsFile
 from raftyard.actors.requests import (
     AddNodeRequest,
     ChangeService,
@@ -21,9 +24,6 @@ from raftyard.actors.requests import (
     DescribeServices,
     UpdateNodeRequest,
 )
-from raftyard.actors.storage import hosts_file
-from raftyard.actors.storage.hosts_file import HostsFile
-from raftyard.actors.transport.host_table import HostTable
 from raftyard.api.calling.http_client import NoServer
 from raftyard.cli.backups import files
 from raftyard.cli.backups.hosts import copy_clusters

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.runtimes.containers.networks import network_places
 from raftyard.actors.runtimes.containers.networks.connector_request import connector
 from raftyard.actors.runtimes.containers.networks.network_places import NetworkPlaces
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 from raftyard.actors.state.specs.containers import Network, Subnet
 from raftyard.actors.state.values.commands import RULES, ClaimAddresses
-from raftyard.actors.transport.host_table import HostTable
 from raftyard.server import host_networks
 from raftyard.server.host_networks import HostNetworks
 from raftyard.server.settings import Settings

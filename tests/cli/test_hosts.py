@@ -11,11 +11,11 @@ pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 from yard_process import free_base
 
 from raftyard.actors import Live
+from raftyard.actors.other_hosts import hosts_file
+from raftyard.actors.other_hosts.hosts_file import HostsFile
+from raftyard.actors.other_hosts.joining import Token, new_key, public_key
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
-from raftyard.actors.storage import hosts_file
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.actors.storage.hosts_file import HostsFile
-from raftyard.actors.transport.joining import Token, new_key, public_key
 from raftyard.server.hosts import Join, JoinFailed, open_host
 from raftyard.server.settings import Settings
 

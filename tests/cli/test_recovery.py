@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from cluster_hosts import ClusterHosts, identity, record
 
+from raftyard.actors.other_hosts import hosts_file
+from raftyard.actors.other_hosts.host_table import HostTable
+from raftyard.actors.other_hosts.hosts_file import HostsFile
 from raftyard.actors.requests import ChangeService, DescribeHosts, DescribeServices, SubmitServiceCall
-from raftyard.actors.storage import hosts_file
-from raftyard.actors.storage.hosts_file import HostsFile
-from raftyard.actors.transport.host_table import HostTable
 from raftyard.cli.backups.recovery import CannotRecover, recover
 
 

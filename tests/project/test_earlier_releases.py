@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from project_paths import ROOT
-from released_versions import released_command
+from released_versions import PREVIOUS_RELEASE, released_command
 from waiting import PATIENCE_S, attempts
 from yard_process import YardProcess
 
@@ -16,6 +16,10 @@ RELEASE_LINES = re.findall(r"^Released .*", (ROOT / "CHANGELOG.md").read_text("u
 FIRST_BUILD = "43aa7ded"
 """It has another layout, and no test of upgrades starts from it."""
 COMMITS = [commit for commit in re.findall(r"`([0-9a-f]{8})`", "\n".join(RELEASE_LINES)) if commit != FIRST_BUILD]
+
+
+def test_rolling_upgrades_begin_with_the_newest_release_of_the_changelog():
+    assert COMMITS[0] == PREVIOUS_RELEASE
 
 
 @pytest.mark.release("long-tests")

@@ -13,12 +13,12 @@ from msgspec.structs import asdict, replace
 
 from ...errors import Conflict, RaftyardError, Unavailable
 from ...messages import HOST, NOBODY, Author, HostMoved, LeaderView, Message, NodeSpec, cluster_actor
+from ...other_hosts.host_table import HostsAgreed
 from ...requests import DescribeHosts, DescribeJoining, RemoveHost, RemoveNodeRequest, UpdateNodeRequest
 from ...responses import HostList, JoinCommand
 from ...state.nodes.hosts import HostRecord
 from ...state.values import commands
 from ...system import Promise
-from ...transport.host_table import HostsAgreed
 from ..base.machine_names import resolve_host
 from ..base.part import Part, PartContext, handles
 from ..base.refusals import conflict

@@ -18,6 +18,7 @@ import msgspec
 
 from ...messages import DOMAIN_PUBLISHER, HOST, DescribeDomains, Message, NodeAnswer, cluster_actor
 from ...messages.request_log import CountRequests, ReadRequests
+from ...other_hosts.host_table import HostTable
 from ...problems.domains import PENDING, ClosedDomain, DomainReport, expiring
 from ...problems.words import some
 from ...programs.request_log import UNLOGGED
@@ -28,7 +29,6 @@ from ...state.values.certificates import CertificateRecord, best_for, lacks_trus
 from ...storage.disk_space import is_disk_full, is_disk_unwritable
 from ...system import Actor, Timer
 from ...system.backoff import Backoff
-from ...transport.host_table import HostTable
 from ...units import NS_PER_MS, NS_PER_S, ns_from_s
 from ..fault_reporter import FaultReporter
 from ..ports.proxy_interface import PortsOpen

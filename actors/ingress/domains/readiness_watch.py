@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from ...transport.host_table import HostTable
+from ...other_hosts.host_table import HostTable
 from ...transport.interface import split
 from ..ports.proxy_interface import PortsOpen, gate_port
 from .readiness import DRAINED, STARTING, HostFacts, LostHost, Readiness, judge_host

@@ -12,7 +12,7 @@ from typing import Protocol
 import msgspec
 
 from ...state.specs.service import Domain
-from ...storage.host_disk import SimulatedDisk
+from ...storage.simulated_disk import SimulatedDisk
 from ..simulated_daemon import SimulatedDaemon
 from .readiness import Readiness
 

@@ -16,11 +16,11 @@ from ...copies import leases
 from ...copies.orders import PoolOrder, PoolStatus
 from ...messages import Message
 from ...messages.pools import LeaseRenewed, PoolsReport, RenewLease
+from ...other_hosts.host_table import HostTable
 from ...programs.fence.guard import Lease
 from ...runtimes.interface import DesiredReplica, EngineRefused, ObservedReplica, ReplicaKey, Runtime
 from ...runtimes.simulated.runtime import SimulatedEngine
 from ...system import Context, NameTaken, Restart
-from ...transport.host_table import HostTable
 from ...units import NS_PER_MS
 from ..engine_messages import RunReplicas, engine_actor
 from ..listing import Listing

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from ...messages import Message
+from ...other_hosts.host_table import HostTable
 from ...programs.fence.knocking import Knock
 from ...system import Actor
-from ...transport.host_table import HostTable
 from ...units import NS_PER_MS
 
 

@@ -27,6 +27,7 @@ from ...ingress.ports.publisher import PortsServed
 from ...messages import HOST, Message, StartChannel
 from ...messages.host import EngineStarted
 from ...messages.replicas import EndReplicas
+from ...other_hosts.host_table import HostTable
 from ...runtimes.interface import (
     DesiredReplica,
     EngineCall,
@@ -40,7 +41,6 @@ from ...runtimes.interface import (
 from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.values.task_states import TaskState
 from ...system import Actor, Timer
-from ...transport.host_table import HostTable
 from ...units import ns_from_s
 from ..channels.engine_channels import EngineChannels
 from ..copies.engine_pools import EnginePools

@@ -9,10 +9,10 @@ from typing import Any
 import msgspec
 
 from ...messages import FindImage, NodeAnswer, SendImage
+from ...other_hosts.host_table import HostTable
 from ...runtimes.interface import ImageHere, Kind, PullProgress, Runtime, RuntimeImages, WantedImage
 from ...runtimes.simulated.runtime import SimulatedEngine
 from ...system import Context, Restart, Terminated
-from ...transport.host_table import HostTable
 from ..engine_messages import CallResult, engine_actor
 from ..runtime_calls import RuntimeCalls
 from ..volumes.sender import CopyTarget, SendRound

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterator
 from ...messages import FindImage, ImageStatus, NodeAnswer, SendImage
 from ...messages.disks import DiskRepaired
 from ...messages.uploads import OpenUpload, SurveyImage, UploadPart
+from ...other_hosts.host_table import HostTable
 from ...runtimes.interface import DesiredReplica, Kind, Runtime, RuntimeImages
 from ...runtimes.simulated.runtime import SimulatedEngine
 from ...state.values.registry_logins import RegistryLogin
 from ...system import Context, Terminated
-from ...transport.host_table import HostTable
 from ..engine_messages import CallResult, CheckLogin, KnownLogins, RunReplicas, engine_actor
 from ..listing import Listing
 from ..replica_table import ReplicaTable

@@ -27,7 +27,7 @@ from ...raft.events import RandomStream
 from ...standbys.driver import TALK
 from ...state.specs.domains import DEFAULT_PORT
 from ...state.specs.service import ServiceSpec
-from ...storage.host_disk import SimulatedDisk
+from ...storage.simulated_disk import SimulatedDisk
 from ...units import NS_PER_MS, NS_PER_S
 from ..channel_buffers import ChannelBuffers
 from ..interface import (

@@ -15,6 +15,7 @@ from ...ingress.ports.proxy_interface import PortKey
 from ...messages import cluster_actor
 from ...messages.conditions import HOST_CONDITIONS
 from ...orchestrator import OrchestratorSettings
+from ...other_hosts.host_table import HostTable
 from ...replicas.copies.shutdown import MachineStops
 from ...replicas.engine_messages import engine_actor
 from ...runtimes.simulated.database_network import DatabaseNetwork
@@ -22,7 +23,6 @@ from ...runtimes.simulated.images import SimulatedRegistry
 from ...runtimes.simulated.repositories import SimulatedRepositories
 from ...runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 from ...system import Actor, AskTimeout, NoSuchActor, Promise, Virtual
-from ...transport.host_table import HostTable
 from ...units import NS_PER_MS, NS_PER_S, ns_from_s
 from .event_log import MergedEvents
 from .fence import run_fence

@@ -13,7 +13,7 @@ from ...faults.warnings import FaultsByKind
 from ...ingress.simulated_daemon import SimulatedDaemon
 from ...messages import LinkPolicy
 from ...requests import RemoveHost, UpdateNodeRequest
-from ...storage.host_disk import DiskFault, SimulatedDisk
+from ...storage.simulated_disk import DiskFault, SimulatedDisk
 from ..cluster_settings import ENGINE_OF_HOSTS, make_engine_faults
 from ..format import HostShape, find_breakage_mistake
 from ..hosts.group import SimulatedHosts

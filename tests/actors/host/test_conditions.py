@@ -5,7 +5,7 @@ import pytest
 from raftyard.actors import Virtual
 from raftyard.actors.host.conditions import HostConditions
 from raftyard.actors.messages.conditions import HOST_CONDITIONS, Condition, ProbeResult, ShareConditions
-from raftyard.actors.transport.host_table import HostTable
+from raftyard.actors.other_hosts.host_table import HostTable
 
 
 @pytest.fixture

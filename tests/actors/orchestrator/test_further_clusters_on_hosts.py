@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from raftyard.actors.errors import Conflict, InvalidRequest, PortInUse
 from raftyard.actors.messages import ORCHESTRATOR
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.requests import (
     AddNodeRequest,
     ChangeService,
@@ -20,7 +21,6 @@ from raftyard.actors.requests import (
     RemoveClusterRequest,
     RemoveHost,
 )
-from raftyard.actors.transport.host_table import HostTable
 
 pytestmark = pytest.mark.release("long-tests")
 

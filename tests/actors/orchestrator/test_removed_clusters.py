@@ -20,10 +20,10 @@ from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
 from raftyard.actors.messages import ORCHESTRATOR
 from raftyard.actors.messages.replicas import MAX_END_WAIT_S
 from raftyard.actors.orchestrator import find_homes
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.scenarios.hosts.machine import _InstantIssuer
 from raftyard.actors.system import Promise
-from raftyard.actors.transport.host_table import HostTable
 
 pytestmark = pytest.mark.slow
 

@@ -15,11 +15,11 @@ import msgspec.inspect as inspect
 import pytest
 from released_rules import describe_changes_since_release
 
+from raftyard.actors.other_hosts.codec import MESSAGES, sent_name
 from raftyard.actors.raft import sessions
 from raftyard.actors.state import snapshots
 from raftyard.actors.state.values import commands
 from raftyard.actors.state.values.commands import Command
-from raftyard.actors.transport.codec import MESSAGES, sent_name
 
 RECORDED = Path(__file__).with_name("formats.txt")
 BREAKS = """

@@ -16,18 +16,18 @@ from raftyard.actors.frontdoor.nodes.admission import JoinAttempt
 from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
 from raftyard.actors.messages import HOST, cluster_actor, node_actor
 from raftyard.actors.orchestrator import OrchestratorSettings, find_homes, start_orchestrator
+from raftyard.actors.other_hosts.codec import decode, encode
+from raftyard.actors.other_hosts.host_table import HostLost, HostTable
+from raftyard.actors.other_hosts.worker_limits import refusal
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.state.nodes.hosts import HostRecord
 from raftyard.actors.state.specs.constraints import Machine
 from raftyard.actors.state.values.commands import RULES
 from raftyard.actors.storage.folder import DataFolder
-from raftyard.actors.storage.host_disk import DiskFault, SimulatedDisk
 from raftyard.actors.storage.simulated import DiskFaults
+from raftyard.actors.storage.simulated_disk import DiskFault, SimulatedDisk
 from raftyard.actors.system import Promise
-from raftyard.actors.transport.codec import decode, encode
-from raftyard.actors.transport.host_table import HostLost, HostTable
-from raftyard.actors.transport.worker_limits import refusal
 
 STEP_S = 0.001
 DISK = DiskFaults(sync_ms=0.5)

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from cluster_hosts import ClusterHosts, identity
 
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.requests import BackUpVolume, ChangeSettings, ChangeStack, UpdateNodeRequest
 from raftyard.actors.runtimes.simulated.database_data import Records
 from raftyard.actors.runtimes.simulated.database_network import DatabaseNetwork
@@ -18,7 +19,6 @@ from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.values.commands import RULES
 from raftyard.actors.state.values.standbys import Database
-from raftyard.actors.transport.host_table import HostTable
 from raftyard.actors.units import ns_from_s
 
 SERVICE, VOLUME = "shop_db", "shop_data"

@@ -14,13 +14,13 @@ from raftyard.actors.ingress.domains.issuer import Obtained
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.domains.web_server import SimulatedWebServer
 from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.problems.domains import PENDING
 from raftyard.actors.requests import ChangeSettings, ChangeStack, DescribeServices, DescribeVolumes
 from raftyard.actors.runtimes.interface import MachineUsage
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.state.specs.constraints import Machine
 from raftyard.actors.state.values.certificates import CertificateRecord
-from raftyard.actors.transport.host_table import HostTable
 
 HOSTNAMES = {"a": "alder", "b": "birch", "c": "cedar"}
 DAY_S = 86_400

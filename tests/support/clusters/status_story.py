@@ -14,6 +14,7 @@ from failing_hosts import FailingHosts
 from raftyard.actors import Virtual
 from raftyard.actors.messages import NOTIFIER, Deliver
 from raftyard.actors.notifications.notifier import Notifier
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.requests import (
     AddReceiver,
     ChangeService,
@@ -21,7 +22,6 @@ from raftyard.actors.requests import (
     RemoveService,
     UpdateNodeRequest,
 )
-from raftyard.actors.transport.host_table import HostTable
 
 HOSTS = "abc"
 LONG_STEP_S = 0.025

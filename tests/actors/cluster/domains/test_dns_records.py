@@ -18,10 +18,10 @@ from raftyard.actors.errors import Conflict
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.domains.web_server import SimulatedWebServer
 from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.raft.config import RAFT_BETWEEN_HOSTS
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.state.values.dns import DnsZone, WebHost
-from raftyard.actors.transport.host_table import HostTable
 
 pytestmark = pytest.mark.release("long-tests")
 SHOP = "shop.example.com"

@@ -9,9 +9,9 @@ from raftyard.actors.ingress.domains.readiness_watch import ASK_LOST_S, MAX_STAR
 from raftyard.actors.ingress.domains.web_server import Route, SimulatedWebServer
 from raftyard.actors.ingress.ports.proxy_interface import PortsOpen, PortStatus
 from raftyard.actors.messages.conditions import Condition
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 from raftyard.actors.state.specs.service import HostPort
-from raftyard.actors.transport.host_table import HostTable
 
 HOSTS = tuple(HostRecord(id=id, address=f"10.0.0.{number}:7999", key="") for number, id in enumerate("abc", 1))
 ROUTE = Route(domain="shop.test", path="", host="127.0.0.1", port=40001)

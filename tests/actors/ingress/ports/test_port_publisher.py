@@ -12,9 +12,9 @@ from raftyard.actors.ingress.ports.publisher import (
     ServePorts,
 )
 from raftyard.actors.messages import Gate, OfferPorts
+from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 from raftyard.actors.system import Probe, Virtual
-from raftyard.actors.transport.host_table import HostTable
 
 
 def test_the_proxy_serves_what_was_said_last() -> None:

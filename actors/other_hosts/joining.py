@@ -23,8 +23,8 @@ from zmq.utils.monitor import recv_monitor_message
 
 from ..errors import InvalidRequest, RaftyardError
 from ..state.nodes.hosts import HostRecord, Hosts
-from .hello import Hello
-from .zeromq import Guests, split
+from ..transport.hello import Hello
+from ..transport.zeromq import Guests, split
 
 VERSION = "RY1"
 ASK_AGAIN_MS = 250

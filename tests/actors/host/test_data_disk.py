@@ -7,11 +7,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from raftyard.actors.host import data_disk
+from raftyard.actors.host.data_disk import DataDisk
 from raftyard.actors.portable.machine import IS_LINUX
-from raftyard.actors.storage import durable_files, host_disk
+from raftyard.actors.storage import durable_files
 from raftyard.actors.storage.disk_space import MIB, Disk
 from raftyard.actors.storage.durable_files import replace_file
-from raftyard.actors.storage.host_disk import DataDisk
 from raftyard.actors.storage.reserve import RESERVE, RESERVE_MIB, release_reserve
 
 pytestmark = pytest.mark.skipif(not IS_LINUX, reason="only Linux has real replicas")
@@ -25,7 +26,7 @@ def test_a_failed_write_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     def refuse(_: int) -> None:
         raise OSError(number, os.strerror(number))
 
-    monkeypatch.setattr(host_disk, "sync_file", refuse)
+    monkeypatch.setattr(data_disk, "sync_file", refuse)
 
     assert DataDisk(tmp_path).find_fault() == f"the disk of {tmp_path} {words}"
 

@@ -10,7 +10,7 @@ from ..messages import DOMAIN_PUBLISHER, PORT_PUBLISHER, Message, NodeSpec, node
 from ..messages.conditions import HOST_CONDITIONS, Condition
 from ..programs.fence.knocking import Knock
 from ..state.nodes.hosts import HostRecord, Hosts
-from .interface import split
+from ..transport.interface import split
 from .routes import Routes
 
 

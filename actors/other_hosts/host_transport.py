@@ -11,13 +11,13 @@ from ..messages import cluster_actor
 from ..messages.host import ShareRoutes
 from ..portable.ip_addresses import is_own, is_private, source_address
 from ..state.nodes.hosts import HostRecord, Hosts
+from ..transport.hello import Hello
+from ..transport.interface import ActorLocations, split
+from ..transport.zeromq import FORMER, TRIAL, Guests, Peer, ZeroMQ
 from . import worker_limits
 from .codec import HOST_CODEC
-from .hello import Hello
-from .interface import ActorLocations, split
 from .joining import JoinAnswer, guests
 from .routes import Routes, remote_ip, with_ip
-from .zeromq import FORMER, TRIAL, Guests, Peer, ZeroMQ
 
 SHARE_MS = 3_000
 TOLERATED = 3

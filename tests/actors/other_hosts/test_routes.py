@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from raftyard.actors.storage.hosts_file import HostsFile
-from raftyard.actors.transport.routes import MAX_GUESSES, Routes
+from raftyard.actors.other_hosts.hosts_file import HostsFile
+from raftyard.actors.other_hosts.routes import MAX_GUESSES, Routes
 
 HOST, NEIGHBOR = "10.0.0.1:7999", "10.0.0.2:7999"
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.actors.storage import hosts_file
+from raftyard.actors.other_hosts import hosts_file
 from raftyard.actors.storage.base import StorageBroken, StorageDamaged
 
 RECORDED = Path(__file__).parent / "recorded_hosts_1.json"

@@ -9,10 +9,10 @@ import msgspec
 
 from ..protocol.specs import NodeSpec
 from ..state.nodes.hosts import Hosts
-from .checked_file import broken, read_checked, write_checked
+from ..storage.checked_file import broken, read_checked, write_checked
 
 if TYPE_CHECKING:
-    from .encryption import Cipher
+    from ..storage.encryption import Cipher
 
 NAME = "hosts.json"
 
@@ -33,7 +33,7 @@ class HostsFile(msgspec.Struct, frozen=True, kw_only=True):
     keys: tuple[str, ...] = ()
     """The public keys of all hosts that this cluster has had, as far as known here. Empty in older files."""
     detours: dict[str, str] = {}
-    """See `transport/routes.py`."""
+    """See `other_hosts/routes.py`."""
 
 
 def read(folder: Path, cipher: Cipher | None = None) -> HostsFile | None:

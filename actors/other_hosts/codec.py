@@ -1,4 +1,4 @@
-"""Which messages hosts can send each other. `frames.py` says how they are encoded."""
+"""Which messages hosts can send each other. `transport/frames.py` says how they are encoded."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ..messages.host import ShareRoutes
 from ..messages.replicas import EndReplicas
 from ..messages.request_log import CountRequests, ReadRequests
 from ..requests import TransferRequest
-from .frames import GROUP_MESSAGES, GROUP_NAMES, Codec
+from ..transport.frames import GROUP_MESSAGES, GROUP_NAMES, Codec
 
 MESSAGES: tuple[type, ...] = (
     *GROUP_MESSAGES,

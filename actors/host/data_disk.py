@@ -1,22 +1,20 @@
-"""The disk of a host as a whole: finds out whether it takes writes, on a real disk or on a simulated one."""
+"""The disk of a host as a whole: finds out whether it takes writes."""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from errno import ENOSPC, EROFS
+from errno import EROFS
 from pathlib import Path
-from typing import Literal
 
 from ..causes.kinds import DiskFull
 from ..causes.stored import encode
 from ..portable.files import sync_file
-from .disk_space import Disk, disk_of, has_free_inodes, is_disk_full
-from .reserve import fill_reserve, reserve_for_logs
+from ..storage.disk_space import Disk, disk_of, has_free_inodes, is_disk_full
+from ..storage.reserve import fill_reserve, reserve_for_logs
+from ..storage.simulated_disk import SimulatedDisk
 
 _PROBE = ".disk-probe"
-
-DiskFault = Literal["", "full", "exhausted", "read-only", "frozen"]
 
 
 class DataDisk:
@@ -56,38 +54,15 @@ class DataDisk:
             os.close(descriptor)
 
 
-class SimulatedDisk:
-    """The disk that all simulated storage of one host shares. Set `fault` to break it, and to "" to repair it.
-
-    full       An application has filled it. The host follows the log with its reserve, but creates no replicas.
-    exhausted  The reserve is used up, too, so all writes fail.
-    read-only  All writes fail.
-    frozen     No write completes until it is repaired.
-    """
-
-    path = "/var/lib/raftyard"
-
-    def __init__(self) -> None:
-        self.fault: DiskFault = ""
-
-    @property
-    def write_error(self) -> OSError | None:
-        """What a write of Raftyard raises at the moment."""
-        return None if self.fault == "full" else self.application_error
-
-    @property
-    def application_error(self) -> OSError | None:
-        """What a write of an application, which has no reserve, raises at the moment."""
-        number = {"full": ENOSPC, "exhausted": ENOSPC, "read-only": EROFS}.get(self.fault)
-        return None if number is None else OSError(number, os.strerror(number))
-
-    def find_fault(self) -> str:
-        """See DataDisk. The caller has to wait while it is frozen."""
-        error = self.application_error
-        return "" if error is None else _describe_error(self.path, error)
-
-
 HostDisk = DataDisk | SimulatedDisk
+
+
+def find_fault(disk: HostDisk) -> str:
+    """Say what is wrong with a disk. Empty if it works. The caller has to wait while a simulated disk is frozen."""
+    if isinstance(disk, DataDisk):
+        return disk.find_fault()
+    error = disk.application_error
+    return "" if error is None else _describe_error(disk.path, error)
 
 
 def _describe_error(path: str, error: OSError) -> str:

@@ -14,10 +14,10 @@ from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 
 pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 
-from raftyard.actors.transport import joining
+from raftyard.actors.other_hosts import joining
+from raftyard.actors.other_hosts.host_transport import HostTransport
+from raftyard.actors.other_hosts.joining import CannotJoin, JoinAnswer, Token, ask_to_join, new_key, public_key
 from raftyard.actors.transport.hello import Hello
-from raftyard.actors.transport.host_transport import HostTransport
-from raftyard.actors.transport.joining import CannotJoin, JoinAnswer, Token, ask_to_join, new_key, public_key
 
 SECRET = "0123456789abcdef" * 2
 WORKER_SECRET = "f0" * 16

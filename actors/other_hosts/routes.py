@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from ipaddress import IPv6Address, ip_address
 
-from .interface import split
+from ..transport.interface import split
 
 MAX_GUESSES = 4
 """How many addresses are tried for each host."""

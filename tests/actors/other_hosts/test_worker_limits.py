@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from raftyard.actors import messages as m
+from raftyard.actors.other_hosts.worker_limits import refusal
 from raftyard.actors.raft.events import VoteRequest
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.values import commands as c
-from raftyard.actors.transport.worker_limits import refusal
 
 ME, OTHER = "0000000a", "0000000b"
 COPY: dict[str, Any] = {"reply_to": "a", "cluster": "0", "node": "node_0", "receiver": "b", "name": "shop_data"}

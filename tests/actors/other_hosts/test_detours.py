@@ -9,16 +9,16 @@ from msgspec.structs import replace
 from waiting import until
 from yard_process import free_base
 
+from raftyard.actors.other_hosts import routes as routes_module
+from raftyard.actors.other_hosts.host_table import HostTable
+from raftyard.actors.other_hosts.routes import Routes, with_ip
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 from raftyard.actors.state.values.commands import RULES
-from raftyard.actors.transport import routes as routes_module
-from raftyard.actors.transport.host_table import HostTable
-from raftyard.actors.transport.routes import Routes, with_ip
 
 pytest.importorskip("zmq", reason="pip install -e '.[test]'")
 
-from raftyard.actors.transport import host_transport
-from raftyard.actors.transport.joining import JoinAnswer, new_key, public_key
+from raftyard.actors.other_hosts import host_transport
+from raftyard.actors.other_hosts.joining import JoinAnswer, new_key, public_key
 
 
 @pytest.mark.slow
