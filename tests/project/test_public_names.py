@@ -8,7 +8,7 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
-from listed_packages import listed
+from listed_packages import list_package_names
 
 import raftyard.actors
 
@@ -31,7 +31,7 @@ def public_names(module: ModuleType) -> set[str]:
     return {name for name in names if not name.startswith("_")}
 
 
-@pytest.mark.parametrize("name", listed())
+@pytest.mark.parametrize("name", list_package_names())
 def test_all_is_exactly_the_public_names(name: str) -> None:
     module = importlib.import_module(name)
     names = list(getattr(module, "__all__", ()))
