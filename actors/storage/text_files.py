@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 from base64 import encodebytes
 from pathlib import Path
 
-_DER = (b"\x30\x81", b"\x30\x82", b"\x30\x77\x02\x01")
-"""How certificates and keys begin in their binary form."""
+_NOT_PEM = re.compile(r"[^\t\n -~]")
 
 
 def decoded(data: bytes, errors: str = "strict") -> str:
@@ -22,13 +22,13 @@ def read_text(path: Path) -> str:
 
 
 def read_pem(path: Path, label: str = "CERTIFICATE") -> str:
-    """Read the ASCII characters of a PEM file, whose comments may have any encoding. A binary file (DER) becomes a
-    block with this label. Raises OSError."""
+    """Read the printable ASCII characters of a PEM file; others only occur around its blocks. A file without a block is
+    taken as DER, and becomes a block with this label. Raises OSError."""
     data = path.read_bytes()
-    if data.startswith(_DER):
-        return f"-----BEGIN {label}-----\n{encodebytes(data).decode()}-----END {label}-----\n"
-    # Without its zeros, UTF-16 is ASCII. This also works for files in different encodings that were joined.
-    return with_newlines(data.replace(b"\0", b"").decode("ascii", "ignore"))
+    text = _NOT_PEM.sub("", with_newlines(decoded(data, errors="ignore")))
+    if "-----BEGIN" in text:
+        return text
+    return f"-----BEGIN {label}-----\n{encodebytes(data).decode()}-----END {label}-----\n"
 
 
 def with_newlines(text: str) -> str:

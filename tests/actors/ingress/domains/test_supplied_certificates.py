@@ -48,6 +48,8 @@ SAVED: dict[str, Callable[[str], bytes]] = {
     "joined files with marks": lambda text: text.replace("-----BEGIN", "\ufeff-----BEGIN").encode(),
     "PowerShell": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
     "big-endian UTF-16": lambda text: codecs.BOM_UTF16_BE + text.encode("utf-16-be"),
+    "UTF-16 appended to ASCII": lambda text: b"# Issued for shop.test\n" + text.encode("utf-16"),
+    "Windows line ends": lambda text: text.replace("\n", "\r\n").encode(),
     "accent in UTF-8": lambda text: f"# Issuer: Autorité\n{text}".encode(),
     "accent in Latin-1": lambda text: f"Bag Attributes\n  friendlyName: Autorité\n{text}".encode("latin-1"),
     "carriage returns": lambda text: text.replace("\n", "\r").encode(),
@@ -72,6 +74,20 @@ def test_binary_files_and_older_forms_of_keys_are_read(form: PrivateFormat, enco
     (tmp_path / "key").write_bytes(SHOP.private.private_bytes(encoding, form, NoEncryption()))
     own = read_own(read_pem(tmp_path / "shop.cer"), read_pem(tmp_path / "key", "PRIVATE KEY"), time.time())
     assert own.pem == SHOP.pem
+
+
+def test_a_binary_key_is_read_whatever_its_length(tmp_path: Path) -> None:
+    made = Made("a.test", key=ec.generate_private_key(ec.SECP384R1()))
+    for form in (PrivateFormat.PKCS8, PrivateFormat.TraditionalOpenSSL):
+        (tmp_path / "key").write_bytes(made.private.private_bytes(Encoding.DER, form, NoEncryption()))
+        assert read_own(made.certificate, read_pem(tmp_path / "key", "PRIVATE KEY"), time.time()).pem == made.pem
+
+
+@pytest.mark.parametrize("content", [b"", b"nothing\n", b"\xff\xfe\x00"])
+def test_a_file_that_is_neither_pem_nor_der_is_refused(content: bytes, tmp_path: Path) -> None:
+    (tmp_path / "chain").write_bytes(content)
+    with pytest.raises(WrongCertificate, match="this is not a certificate"):
+        read_own(read_pem(tmp_path / "chain"), SHOP.key, time.time())
 
 
 def alone(made: Made) -> tuple[str, str]:
