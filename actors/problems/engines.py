@@ -13,7 +13,7 @@ from .kinds import problem
 from .networking.broken_paths import BrokenPathReport
 from .networking.failing_replicas import PathReport
 from .networks import network_problems
-from .words import counted, mebibytes, sentence, some
+from .words import counted, format_size, sentence, some
 
 FULL_MIB = 20
 """A disk with less free space than this counts as full, because a failed write often leaves a little space."""
@@ -183,11 +183,11 @@ def _describe_effect(answers: Sequence[bool | None]) -> str:
 
 def _problem_of_disk(host: str, disk: DiskHealth) -> ProblemView:
     uses = sorted(disk["uses"].items(), key=lambda use: -use[1])
-    told = [f"{what} ({mebibytes(mib)})" for what, mib in uses if mib]
+    told = [f"{what} ({format_size(mib, 'MiB')})" for what, mib in uses if mib]
     reason = f"It is used by {', '.join(told)}, and others." if told else ""
     if disk["uses"].get(BUILD_CACHE, 0) > disk["free_mib"] // 10:
         reason += " To free the build cache, run `docker builder prune --all` on that host."
-    if unused := [f"{name} ({mebibytes(mib)})" for name, mib in disk.get("unused_volumes", {}).items()]:
+    if unused := [f"{name} ({format_size(mib, 'MiB')})" for name, mib in disk.get("unused_volumes", {}).items()]:
         reason += f" Removed or stopped replicas have left {', '.join(unused)}."
         reason += " If you no longer need that data, run `raftyard volume remove VOLUME --accept-loss`."
     return problem(
@@ -196,7 +196,7 @@ def _problem_of_disk(host: str, disk: DiskHealth) -> ProblemView:
         path=disk["path"],
         host=host,
         where=f" on {host}" if host else "",
-        free=mebibytes(disk["free_mib"]),
-        total=mebibytes(disk["total_mib"]),
+        free=format_size(disk["free_mib"], "MiB"),
+        total=format_size(disk["total_mib"], "MiB"),
         reason=reason.strip(),
     )

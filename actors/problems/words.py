@@ -1,8 +1,10 @@
-"""Numbers and times in sentences."""
+"""Numbers, sizes and times in sentences."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+
+_SIZE_UNITS = ("B", "KiB", "MiB", "GiB")
 
 
 def counted(count: int, noun: str) -> str:
@@ -59,6 +61,13 @@ def sentence(text: str) -> str:
     return text and f"{first}{text[1:]}{'' if text.endswith('.') else '.'}"
 
 
-def mebibytes(mib: int) -> str:
-    """Write a size: `800 MiB`, `1.5 GiB`."""
-    return f"{mib} MiB" if mib < 1_024 else f"{mib / 1_024:,.1f} GiB"
+def format_size(amount: float, unit: str) -> str:
+    """Write a size in the largest unit that it fills, but in none that is smaller than its own: `800 MiB`, `1.5 GiB`.
+    `unit` is `B`, `KiB` or `MiB`."""
+    text = f"{amount:.0f} {unit}"
+    for larger_unit in _SIZE_UNITS[_SIZE_UNITS.index(unit) + 1 :]:
+        if round(amount) < 1_024:
+            break
+        amount /= 1_024
+        text = f"{amount:,.1f} {larger_unit}"
+    return text

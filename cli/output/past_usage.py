@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import click
 
-from raftyard.actors.problems.words import mebibytes
+from raftyard.actors.problems.words import format_size
 from raftyard.actors.units import NS_PER_S, duration_ns
 from raftyard.api.client import Client
 
@@ -52,10 +52,6 @@ def _cpu(milli: float) -> str:
     return f"{milli / 10:.0f} %"
 
 
-def _memory(mib: float) -> str:
-    return mebibytes(round(mib))
-
-
 def _bars(samples: Samples) -> str:
     """Draw samples as a sparkline, with a bar for each part of the period. The largest value gets the full height."""
     width = min(_WIDTH, len(samples))
@@ -77,8 +73,8 @@ _TABLE: Table[Answer] = Table(
     Column("CPU", lambda row: _cpu(_mean(row["cpu"]))),
     Column("Highest", lambda row: _cpu(_highest(row["cpu"]))),
     Column("CPU over time", lambda row: _bars(row["cpu"])),
-    Column("Memory", lambda row: _memory(_mean(row["memory"]))),
-    Column("Highest", lambda row: _memory(_highest(row["memory"]))),
+    Column("Memory", lambda row: format_size(_mean(row["memory"]), "MiB")),
+    Column("Highest", lambda row: format_size(_highest(row["memory"]), "MiB")),
     Column("Memory over time", lambda row: _bars(row["memory"])),
 )
 """The table of average usage, and of the highest five-minute averages. 100 % is one core."""

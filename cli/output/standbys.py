@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from raftyard.actors.problems.words import format_size
+
 from .printing import Answer
 
 UPGRADE_PHASES = {
@@ -19,9 +21,9 @@ def standbys_of(standbys: Answer) -> Iterator[str]:
     failure."""
     for member in sorted(standbys["members"], key=lambda listed: listed["role"] != "primary"):
         where = "without a host" if member["node"] is None else f"on {member['node']}"
-        lag = "" if member["lag_bytes"] is None else f", {_size(member['lag_bytes'])} behind"
+        lag = "" if member["lag_bytes"] is None else f", {format_size(member['lag_bytes'], 'B')} behind"
         yield f"{member['role']} {where} (replica {member['slot']}): {member['state']}{lag}"
-        if member.get("error"):
+        if member["error"]:
             yield f"  last error: {member['error']}"
     if standbys["survives_failure"]:
         yield "it survives the failure of any one host"
@@ -35,10 +37,3 @@ def describe_upgrade(upgrade: Answer) -> str:
     phase = upgrade["phase"]
     detail = f": {upgrade['reason']}" if phase == "failed" else f"; in older Compose files, {upgrade['edits']}"
     return f"upgrade to {upgrade['image']}: {UPGRADE_PHASES.get(phase, phase + detail)}"
-
-
-def _size(size: int) -> str:
-    for unit, name in ((1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")):
-        if size >= unit:
-            return f"{size / unit:,.1f} {name}"
-    return f"{size} B"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from raftyard.actors.problems.words import mebibytes, span
+from raftyard.actors.problems.words import format_size, span
 
 from .printing import Answer, Column, Table
 
@@ -41,7 +41,7 @@ def _memory(task: TaskView) -> str:
     """Format a replica's memory usage. It is empty if the kernel lacks the memory controller, and so does not measure
     it."""
     used = (task.get("usage") or {}).get("memory_mib")
-    return "" if used is None else f"{used:.0f} MiB"
+    return "" if used is None else format_size(used, "MiB")
 
 
 def _total_cpu(service: ServiceLoad) -> str:
@@ -51,7 +51,7 @@ def _total_cpu(service: ServiceLoad) -> str:
 
 def _total_memory(service: ServiceLoad) -> str:
     used = service.get("usage", {}).get("memory_mib")
-    return "" if used is None else mebibytes(round(used["total"]))
+    return "" if used is None else format_size(used["total"], "MiB")
 
 
 _HOSTNAME: Column[Any] = Column("Hostname", "hostname", is_rare=True)
@@ -83,7 +83,7 @@ SERVICES_WITH_USAGE: Table[ServiceLoad] = Table(
 """The table of services with the total usage of their replicas. 100 % is one core, as in `docker stats`."""
 
 TASKS: Table[TaskView] = Table(
-    Column("Replica", lambda task: task.get("name") or f"{task['service']}.{task['slot']}"),
+    Column("Replica", "name"),
     Column("Task", lambda task: task["id"]),
     _HOSTNAME,
     Column("Node", lambda task: task["node"]),
@@ -103,7 +103,7 @@ USAGE = TASKS.without("Task", "Role", "State", "Version", "Runtime", "Address", 
 
 
 def _size(copy: Answer) -> str:
-    return "" if copy.get("size_mib") is None else mebibytes(copy["size_mib"])
+    return "" if copy.get("size_mib") is None else format_size(copy["size_mib"], "MiB")
 
 
 def _age(copy: Answer) -> str:
@@ -216,13 +216,13 @@ HOSTS: Table[Answer] = Table(
     _HOSTNAME,
     Column("Host", "id"),
     Column("Address", "address"),
-    Column("Reached at", lambda host: host.get("reached_at", ""), is_rare=True),
+    Column("Reached at", "reached_at", is_rare=True),
     Column("API", "api"),
     Column("Version", "version"),
     Column("Nodes", lambda host: ", ".join(host["nodes"])),
     Column("This server", lambda host: "yes" if host["is_here"] else ""),
     Column("Role", "role"),
-    Column("Problem", lambda host: host.get("problem", ""), is_note=True, is_rare=True),
+    Column("Problem", "problem", is_note=True, is_rare=True),
 )
 
 TOKENS: Table[Answer] = Table(
@@ -242,7 +242,7 @@ CERTIFICATES: Table[Answer] = Table(
 RECEIVERS: Table[Answer] = Table(
     Column("Receiver", "name"),
     Column("URL", "url"),
-    Column("Gets", lambda receiver: "heartbeats" if receiver.get("is_heartbeat") else "messages"),
+    Column("Gets", lambda receiver: "heartbeats" if receiver["is_heartbeat"] else "messages"),
     Column("Waiting", "waiting"),
     Column("Problem", "problem"),
 )

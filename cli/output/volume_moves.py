@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from raftyard.actors.problems.words import mebibytes, some
+from raftyard.actors.problems.words import format_size, some
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 
@@ -36,8 +36,8 @@ def progress(move: Answer) -> str:
     who = some(move["services"], "service")
     if move["state"] == "stopping":
         return f"stopping {who}" if who else "preparing the last changes"
-    amount = f", {mebibytes(move['done_mib'])}" if move["done_mib"] or move["total_mib"] else ""
-    amount += f" of {mebibytes(move['total_mib'])}" if move["total_mib"] else ""
+    amount = f", {format_size(move['done_mib'], 'MiB')}" if move["done_mib"] or move["total_mib"] else ""
+    amount += f" of {format_size(move['total_mib'], 'MiB')}" if move["total_mib"] else ""
     if move["state"] == "finishing":
         waits = f" while {who} {'wait' if len(move['services']) > 1 else 'waits'}" if who else ""
         return f"copying the last changes{waits}{amount}"

@@ -1,6 +1,7 @@
 """`up` on a laptop, whose engine is not the server's, through a real SSH server."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -78,7 +79,7 @@ def test_a_build_reaches_the_server_without_a_registry(raftyard: Raftyard, lapto
             (project / "index.html").write_text(text)
             printed = run("up")
             assert visit() == text
-        assert "uploaded shop-app: 1 of 2 layers, 0.0 MB" in printed
+        assert re.search(r"uploaded shop-app: 1 of 2 layers, (\d+ B|\d\d?\.\d KiB)", printed)
         assert run("exec", "worker", "cat", "/www/index.html") == "two"
         named = subprocess.run(["docker", "inspect", "shop-app"], env=raftyard.environment, check=False)
         assert named.returncode, "an upload gives no name a meaning"

@@ -6,6 +6,8 @@ import sys
 import time
 from collections.abc import Callable
 
+from raftyard.actors.problems.words import format_size
+
 _LOG_EVERY_S = 10.0
 _ERASE_LINE = "\r\x1b[K"
 
@@ -26,7 +28,7 @@ class UploadProgress:
 
     def add_part(self, size: int, fraction: float) -> None:
         self._sent += size
-        line = f"uploading {self._image}: {fraction:.0%}, {_megabytes(self._sent)} sent"
+        line = f"uploading {self._image}: {fraction:.0%}, {format_size(self._sent, 'B')} sent"
         self._draw(line)
         if not self._is_drawn and time.monotonic() - self._told_s >= _LOG_EVERY_S:
             self._told_s = time.monotonic()
@@ -35,7 +37,7 @@ class UploadProgress:
     def finish(self, sent_layers: int, all_layers: int) -> None:
         self.clear()
         layers = f"{sent_layers} of {all_layers} layer{'' if all_layers == 1 else 's'}"
-        self._tell(f"uploaded {self._image}: {layers}, {_megabytes(self._sent)}")
+        self._tell(f"uploaded {self._image}: {layers}, {format_size(self._sent, 'B')}")
 
     def clear(self) -> None:
         self._draw("")
@@ -48,7 +50,3 @@ class UploadProgress:
 def _write(text: str) -> None:
     sys.stderr.write(text)
     sys.stderr.flush()
-
-
-def _megabytes(size: int) -> str:
-    return f"{size / 1e6:.1f} MB"
