@@ -46,7 +46,7 @@ def make_stack_body(
     body = {key: value for key, value in document.items() if key != "stack"}
     if "document" not in body:
         if variables is None and not _has_profiles(body):
-            return body  # Older servers accept this, too.
+            return body  # The server takes a bare document as it is.
         body = {"document": _escape_dollars(body) if variables is None else body}
     beside = {"variables": format_variables(variables), "profiles": list(profiles)}
     return body | {key: value for key, value in beside.items() if value}

@@ -19,11 +19,11 @@ def choose_replica(service: str, slot: int | None, tasks: list[Answer]) -> Answe
     if slot is None and any("role" in task for task in tasks):
         return _find_primary(service, running)
     chosen = [task for task in running if slot in (None, task["slot"])]
-    chosen = chosen or [task for task in running if task.get("name") == f"{service}.{slot}"]
+    chosen = chosen or [task for task in running if task["name"] == f"{service}.{slot}"]
     if chosen:
         # One that serves clients is a better choice than one that is about to be replaced.
         return min(chosen, key=lambda task: (task["desired"] != "RUNNING", task.get("health") == "unhealthy"))
-    others = ", ".join(task.get("name") or f"{service}.{task['slot']}" for task in running[:5])
+    others = ", ".join(task["name"] for task in running[:5])
     hint = f"running: {others}" if others else f"see why with `raftyard service inspect {service}`"
     raise Conflict(f"{service if slot is None else f'{service}.{slot}'} is not running", hint=hint)
 

@@ -36,7 +36,7 @@ class Connection(HTTPSConnection):
             if isinstance(error, ssl.SSLCertVerificationError) or not _is_no_tls(error):
                 raise
             address = f"{self.host}:{self.port}"
-            hint = f"a server that only its own machine reaches, or an older one, needs http://{address}"
+            hint = f"a server that only its own machine reaches needs http://{address}"
             raise Untrusted(f"{address} does not answer HTTPS", hint=hint) from None
         self.timeout = patience_s
         self.sock.settimeout(patience_s)

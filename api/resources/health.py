@@ -50,8 +50,6 @@ class MetricsResource(Resource):
 
     def on_get(self, req: Request, resp: Response) -> None:
         """The metrics of this host, for Prometheus."""
-        if not hasattr(self._clusters, "metrics"):
-            raise NotFound("this server has no metrics", "add the method `metrics` to its implementation of Clusters")
         try:
             # Loading it takes time and memory, and many servers are never asked.
             from .metrics import text_of

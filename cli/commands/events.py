@@ -125,8 +125,8 @@ def events(
 
 
 def _history(client: Client, limit: int | None, query: dict[str, str | None], *, is_needed: bool) -> Answer | None:
-    """Read the history. Unless it `is_needed`, return None if it is unavailable or incomplete: older servers have no
-    history, and a cluster that cannot start still has recent events to show."""
+    """Read the history. Unless it `is_needed`, return None if it is unavailable or incomplete: a cluster that cannot
+    start still has recent events to show."""
     try:
         history = read_history(client, limit, **query)
     except RaftyardError:

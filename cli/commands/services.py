@@ -78,7 +78,7 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
     for domain in shown.get("domains", ()):
         yield domain["url"] + (f": {domain['problem']}" if "problem" in domain else "")
     yield from settings_of(shown["spec"])
-    if "replacement" in shown and shown["mode"] in ("replicated", "global"):
+    if shown["mode"] in ("replicated", "global"):
         yield from describe_replacement(shown["replacement"])
     if "reason" in shown:
         yield shown["reason"]
@@ -106,7 +106,7 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
 def _inspect(client: Client, name: str) -> Answer:
     """Show a service and its replicas."""
     shown = client.ask("GET", f"services/{name}")
-    states = read_replicas(client, [f"services/{name}/replicas"]).get("replicas", [])
+    states = read_replicas(client, [f"services/{name}/replicas"])
     return shown | {"tasks": client.all(f"services/{name}/tasks")["results"], "replica_states": states}
 
 

@@ -10,8 +10,9 @@ import click
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.hostnames import labelled
 from raftyard.actors.problems.words import sentence, some
-from raftyard.api.calling.drains import DrainReader
+from raftyard.api.calling.drains import read_drains
 from raftyard.api.calling.polling import poll
+from raftyard.api.client import Client
 
 from ..errors import Failed
 from .rollout import LATE, Screen, Standing
@@ -28,10 +29,10 @@ _STOPPED_BY_REBOOT = {
 
 
 @interruptible("no longer waiting; the drain continues")
-def follow_drains(reader: DrainReader, nodes: Sequence[str], timeout_s: float) -> None:
+def follow_drains(client: Client, nodes: Sequence[str], timeout_s: float) -> None:
     """Print the progress, and then what a reboot would stop. Raises Failed if a drain fails or takes too long."""
     screen = Screen()
-    for verdict in poll(lambda: reader.read(nodes), timeout_s):
+    for verdict in poll(lambda: read_drains(client, nodes), timeout_s):
         if verdict["is_final"]:
             break
         lines = [Standing(service=_label(node), text=printable(node["progress"])) for node in verdict["nodes"]]

@@ -9,6 +9,7 @@ import math
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
@@ -18,7 +19,7 @@ from raftyard.actors.errors import command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted
 from raftyard.actors.rollouts.waiting import MIN_PAUSE_S, poll_rollout, versions_in
-from raftyard.api.calling.rollouts import RolloutReader, read_removal
+from raftyard.api.calling.rollouts import read_removal, read_rollout
 from raftyard.api.client import Client
 
 from ..wrapping import echo_wrapped, shorten_words, terminal_size
@@ -121,7 +122,7 @@ def _follow(
     """Print the progress until the verdict is final, and return the exit code. Service names are shown without the
     prefix of `stack`."""
     prefix = stack and f"{stack}_"
-    reader = RolloutReader(client, versions_in(changed))
+    read_verdict = partial(read_rollout, client, versions_in(changed))
     screen, monitored_until_s = Screen(), math.inf
 
     def sleep(pause_s: float) -> None:
@@ -130,7 +131,7 @@ def _follow(
         left_s = monitored_until_s - time.monotonic()
         time.sleep(min(pause_s, max(left_s, MIN_PAUSE_S)) if left_s > -_FINISH_S else pause_s)
 
-    for rollout in poll_rollout(reader.read, time.monotonic, sleep, timeout_s, max_monitor_s):
+    for rollout in poll_rollout(read_verdict, time.monotonic, sleep, timeout_s, max_monitor_s):
         if left_s := max(map(_monitoring_left_s, rollout["services"]), default=0):
             monitored_until_s = time.monotonic() + left_s
         services = {service["name"].removeprefix(prefix): service for service in rollout["services"]}

@@ -38,9 +38,9 @@ def backups_shown(shown: Answer) -> list[str | Rows]:
 
 
 def summarize_backups(volume: Answer) -> list[str]:
-    """Say where the backups of a volume go, and when. Older servers do not report that."""
-    backups = volume.get("backups") or volume.get("former_backups") or {}
-    if "to" not in backups:
+    """Say where the backups of a volume go, and when."""
+    backups = volume.get("backups") or volume.get("former_backups")
+    if backups is None:
         return []
     lines = [_describe_schedule(volume["name"], backups, has_settings="backups" in volume)]
     if backups["last_backup"]:
@@ -148,7 +148,7 @@ def _lacks_replicas(service: ServiceSummary, wanted: dict[str, int]) -> bool:
 
 
 def _restoring(shown: Answer) -> str:
-    """Say which backup is being restored. Older servers do not report it."""
+    """Say which backup is being restored, once the server has chosen one."""
     id = shown.get("restored_from")
     return f"restoring {shown['name']}" + (f" from {_describe_backup(shown, id)}" if id else "")
 

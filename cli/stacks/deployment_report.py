@@ -12,7 +12,7 @@ from raftyard.actors.errors import command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.api.calling.polling import poll
-from raftyard.api.calling.rollouts import RolloutReader
+from raftyard.api.calling.rollouts import read_rollout
 from raftyard.api.client import Client
 from raftyard.projects.local_engine import LocalEngine
 
@@ -135,8 +135,7 @@ def _echo_services(deployed: StackDetail) -> None:
 def warn_of_other_releases(client: Client, facts: ServerFacts, deployed: StackDetail) -> None:
     """Warn if a deployment replaces a release that its user may not know of, or undoes a rollback."""
     name, newest = deployed["name"], deployed.get("release", 0)
-    # Older servers do not say who has made the newest release.
-    is_own = "release_index" not in deployed or deployed["release_index"] == deployed.get("log_index")
+    is_own = deployed.get("release_index") == deployed.get("log_index")
     other = newest - 1 if is_own else newest
     if other > facts.newest_release:
         listing = command_line("releases", "-p", name, cluster=client.cluster)
@@ -212,7 +211,7 @@ def _is_up_to_date(client: Client, deployment: Deployment, before: StackDetail, 
             return False
         if not any(_is_checking_image(service) for service in stack["services"]):
             is_same = stack["version"] == before["version"]
-            return is_same and RolloutReader(client, versions_in([deployed])).read(0.0)["state"] == "succeeded"
+            return is_same and read_rollout(client, versions_in([deployed]), 0.0)["state"] == "succeeded"
     return False
 
 

@@ -39,7 +39,7 @@ def _list_failed_hooks(
     hooked = [f"{deployment.name}_{name}" for name, service in services.items() if service.get("post_start")]
     if not hooked or not deployment.is_up:
         return []
-    with suppress(RaftyardError):  # Older servers cannot say.
+    with suppress(RaftyardError):  # The deployment has been accepted, and must not fail for this question.
         problems = cast("RolloutView", client.ask("POST", "rollout", {"stack": deployment.name}))["problems"]
         failed = {problem["service"] for problem in problems if problem["kind"] == "start-command-failed"}
         # The hook may have failed because its database is still importing.

@@ -11,7 +11,7 @@ from raftyard.actors.errors import NotPermitted, command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.actors.state.values.registry_logins import RegistryLogin, registry_of
-from raftyard.api.calling.rollouts import RolloutReader
+from raftyard.api.calling.rollouts import read_rollout
 from raftyard.api.client import Client
 
 from ..client.docker_logins import find_docker_login, send_login
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 def offer_logins(client: Client, deployed: StackDetail, *, may_ask: bool) -> bool:
     """After a failed deployment, send the cluster the registry logins that the user agrees to share, or print the
     command that does so. Returns whether the cluster has received a new login."""
-    rollout = RolloutReader(client, versions_in([deployed])).read(0.0)
+    rollout = read_rollout(client, versions_in([deployed]), 0.0)
     problems = [service["problem"] for service in rollout["services"] if "problem" in service] + rollout["problems"]
     denied = [problem["denied_image"] for problem in problems if "denied_image" in problem]
     is_sent = False

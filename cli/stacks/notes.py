@@ -48,7 +48,7 @@ class Notes:
             echo_wrapped(f"raftyard: {note}", err=True)
 
     def store(self, client: Client, deployed: StackDetail) -> None:
-        """Store the digests of the notes in the stack, if the server supports that. Otherwise, the notes are printed
+        """Store the digests of the notes in the stack, if `up` has deployed it. If that fails, the notes are printed
         again next time."""
         digests = sorted(self._digests)[:MAX_NOTES]
         if deployed.get("shown_notes", digests) != digests:

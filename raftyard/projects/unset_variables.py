@@ -139,8 +139,8 @@ def _find_silently_unset(sources: Sources, document: dict[str, Any]) -> set[str]
 
 
 def _is_kept_credential(place: Place, changes: Mapping[tuple[str, str], Any]) -> bool:
-    """Check whether `place` is a backup credential that the server keeps although its variable is unset. An older
-    server that does not keep it shows the change in its plan."""
+    """Check whether `place` is a backup credential that the server keeps although its variable is unset. If it
+    does not keep it, its plan shows the change."""
     if place[1] != "backups" or place[3] not in ("password", "env", "to"):
         return False
     change = changes.get((place[0], "backups"))

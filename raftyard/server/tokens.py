@@ -81,8 +81,7 @@ def find_token(url: str, environ: Mapping[str, str] | None = None) -> str | None
     if parts.hostname not in _LOCAL or parts.port is None:
         return None
     environ = os.environ if environ is None else environ
-    files = (_by_port(environ, parts.port), _by_port(environ, parts.port, network=""))
-    return next(filter(None, map(_read, files)), None)
+    return _read(_by_port(environ, parts.port)) or None
 
 
 def _network() -> str:
@@ -94,12 +93,10 @@ def _network() -> str:
         return ""
 
 
-def _by_port(environ: Mapping[str, str], port: int, network: str | None = None) -> Path:
-    """Return the path of the token file for the server on this port, in a network namespace. Earlier versions did not
-    distinguish namespaces, which an empty `network` stands for."""
+def _by_port(environ: Mapping[str, str], port: int) -> Path:
+    """Return the path of the token file for the server on this port, in this process's network namespace."""
     state = environ.get("XDG_STATE_HOME") or Path(environ.get("HOME") or Path.home()) / ".local/state"
-    network = _network() if network is None else network
-    return Path(state) / "raftyard" / "-".join(filter(None, ("token", str(port), network)))
+    return Path(state) / "raftyard" / "-".join(filter(None, ("token", str(port), _network())))
 
 
 def _read(file: Path) -> str:

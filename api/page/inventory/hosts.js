@@ -16,7 +16,7 @@ const COLUMNS = [['what', 'Host'], ['how', 'State'], ['use', 'CPU'], ['use', 'Me
 ], ['buttons', 'Actions']];
 const FULL = 0.9, NAMED = 4;
 
-/** The machines, each with the server's verdicts on the drains of its nodes. A cluster with older hosts has none. */
+/** The machines, each with the server's verdicts on the drains of its nodes. Without a leader, there are none. */
 async function machinesWithDrains(cluster) {
   const machines = await machinesOf(cluster),
     isAnyDrained = machines.some(({ availability }) => availability === 'drain');

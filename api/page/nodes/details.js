@@ -25,9 +25,7 @@ export class Details {
   async refresh() {
     const { signal } = this.#end;
     try {
-      // During an upgrade, the leader may not know the states of replicas yet.
-      const states = this.kind === 'service' &&
-        ask(`${this.path}/replicas?limit=${REPLICAS}`, { signal }).catch(() => null);
+      const states = this.kind === 'service' ? ask(`${this.path}/replicas?limit=${REPLICAS}`, { signal }) : null;
       const [found, replicas] = await Promise.all([ask(this.path, { signal }), states]);
       if (signal.aborted) return;
       [this.found, this.replicas] = [found, replicas?.results ?? []];

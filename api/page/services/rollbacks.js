@@ -69,8 +69,7 @@ function labelOf(service, { version, release, since, outcome }) {
 export async function serviceRollback({ actions, cluster }, name) {
   const path = `/clusters/${cluster}/services/${encodeURIComponent(name)}`;
   const service = await ask(path);
-  // While a host has an older version of Raftyard, the server knows no outcomes, and cannot say what it will choose.
-  const askPlan = async (query) => service.outcome ? await ask(`${path}/rollback${query}`) : { changed: [name] };
+  const askPlan = (query) => ask(`${path}/rollback${query}`);
   const plan = await askPlan('');
   const versions = versionsOf(service).slice(1);
   const chosen = versions.find(({ version }) => version === plan.returns_to?.[name]?.version);
