@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
-from cluster_hosts import ClusterHosts
-from upgraded_cluster import running, upgrade
+from upgraded_cluster import UpgradedHosts, running
 from volume_machines import Machines
 
 from raftyard.actors.errors import Conflict
@@ -210,18 +210,12 @@ def test_a_directory_is_backed_up_and_restored_on_another_host(yard: Machines) -
     assert yard.engines["node_2"].volumes.named[DB].contains(before)
 
 
-def test_after_an_upgrade_a_running_database_stays_where_it_is() -> None:
-    with ClusterHosts(3, rules=8, has_engines=True) as hosts:
-        hosts.until(lambda: len(hosts.voters("a")) == 3)
-        hosts.ask("b", stack())
-        hosts.until(lambda: running(hosts))
-        assert hosts.ask("a", DescribeVolumes())["results"] == []
-        for name in "abc":
-            upgrade(hosts, name)
+def test_after_an_upgrade_a_running_database_stays_where_it_is(tmp_path: Path) -> None:
+    with UpgradedHosts("rules_8_directory", tmp_path) as hosts:
         hosts.until(lambda: hosts.ask("a", DescribeVolumes())["results"])
         hosts.until(lambda: len(running(hosts)) == 1)
         [home] = running(hosts)
-        node = f"node_{'abc'.index(home)}"
-        hosts.ask("a", UpdateNodeRequest(node=node, body={"availability": "drain"}))
+        assert home == "a", "it ran there before the upgrade"
+        hosts.ask("a", UpdateNodeRequest(node="node_0", body={"availability": "drain"}))
         hosts.run(20)
         assert running(hosts) == [home]

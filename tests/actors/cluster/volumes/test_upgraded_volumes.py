@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
 from cluster_hosts import ClusterHosts
-from upgraded_cluster import running, upgrade
+from upgraded_cluster import UpgradedHosts, running
 
 from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeTasks, UseVolume
 
@@ -30,21 +31,9 @@ def stop(hosts: ClusterHosts, by: str) -> None:
 
 
 @pytest.mark.parametrize("is_running", [True, False])
-def test_after_an_upgrade_a_user_decides_between_copies(is_running: bool) -> None:
-    with ClusterHosts(3, rules=6, has_engines=True) as hosts:
-        hosts.until(lambda: len(hosts.voters("a")) == 3)
-        deploy(hosts, "b", 1)
-        hosts.until(lambda: running(hosts))
-        [first] = running(hosts)
-        hosts.kill(first)
-        second = "b" if first == "a" else "a"
-        hosts.until(lambda: len(running(hosts)) == 2, 15)
-        hosts.start(first)
-        hosts.until(lambda: len(hosts.voters(first)) == 3 and len(running(hosts)) == 1)
-        if not is_running:
-            stop(hosts, second)
-        for name in "abc":
-            upgrade(hosts, name)
+def test_after_an_upgrade_a_user_decides_between_copies(is_running: bool, tmp_path: Path) -> None:
+    first = "a"  # The database ran there until that host failed.
+    with UpgradedHosts(f"rules_6_two_copies_{'running' if is_running else 'stopped'}", tmp_path) as hosts:
         data = {
             name: host.engine.volumes.named["shop_data"].copy()
             for name, host in hosts.hosts.items()

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 from cluster_hosts import ClusterHosts
 from database_shop import SHOP, described, home_of, where
+from upgraded_cluster import UpgradedHosts
 
 from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import (
@@ -56,20 +59,11 @@ def test_after_a_loss_a_user_decides_where_the_database_continues() -> None:
         assert where(hosts, other) != [there]
 
 
-def test_after_an_upgrade_a_database_stays_with_the_data_that_it_uses() -> None:
-    with ClusterHosts(rules=6) as hosts:
-        hosts.until(lambda: len(hosts.voters("a")) == 3)
-        hosts.ask("a", ChangeStack(stack="shop", body=SHOP))
-        hosts.until(lambda: described(hosts, "a")["running"] == 1)
-        for name in "abc":
-            hosts.kill(name)
-            hosts.change(name, version="7.0", rules=7)
-            hosts.start(name)
-            hosts.until(lambda name=name: len(hosts.voters(name)) == 3)
-        hosts.until(lambda: hosts.node("a", "node_0").state.rules == 7)
+def test_after_an_upgrade_a_database_stays_with_the_data_that_it_uses(tmp_path: Path) -> None:
+    with UpgradedHosts("rules_6_shop", tmp_path) as hosts:
         hosts.until(lambda: described(hosts, "a")["running"] == 1)
         home, other = home_of(hosts, "a")
-        hosts.kill(home)
-        hosts.until(lambda: described(hosts, other)["pending"] == 1)
-        hosts.run(2)
-        assert "its volume shop_data is on " in described(hosts, other)["waiting"]["summary"]
+        with hosts.cut_off(home):
+            hosts.until(lambda: described(hosts, other)["pending"] == 1)
+            hosts.run(2)
+            assert "its volume shop_data is on " in described(hosts, other)["waiting"]["summary"]
