@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from control_loop import ControlLoop
+from state_rules import new_state
 
 from raftyard.actors.parsing.errors import InvalidCall
 from raftyard.actors.parsing.specs import read_spec
@@ -89,18 +90,23 @@ def test_a_port_that_was_public_stays_behind_the_new_guard():
     assert [port.host_ip for port in spec.ports] == ["127.0.0.1"]
 
 
+def roll_back_under(rules, first, *later):
+    """Apply the deployments of `deployed` and a rollback under older rules, and describe the resulting domains."""
+    state = new_state(rules)
+    for image, text in [("web:1", first), *[("web:2", text) for text in later]]:
+        spec = read_spec({"image": image, "domains": domains(text), "update": {"failure_action": "rollback"}})
+        assert state.apply(state.applied_index + 1, 1, c.PutService(name="web", spec=spec)).ok
+    assert state.apply(state.applied_index + 1, 1, c.RollBackService(name="web")).ok
+    state.check()
+    return described(state.service("web").spec)
+
+
 def test_a_rollback_in_an_older_log_keeps_its_meaning():
-    loop = deployed("a.test", "a.test=anna")
-    loop.state._tables.rules = 10
-    loop.do(c.RollBackService(name="web"))
-    assert described(loop.state.service("web").spec) == "a.test"
+    assert roll_back_under(10, "a.test", "a.test=anna") == "a.test"
 
 
 def test_a_rollback_under_rules_16_forgets_the_paths_of_skipped_versions():
-    loop = deployed("a.test", "a.test a.test/admin=anna", "b.test")
-    loop.state._tables.rules = 16
-    assert loop.do(c.RollBackService(name="web")).ok
-    assert described(loop.state.service("web").spec) == "a.test"
+    assert roll_back_under(16, "a.test", "a.test a.test/admin=anna", "b.test") == "a.test"
 
 
 def put_shop(image, text):

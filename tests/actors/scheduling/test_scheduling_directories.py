@@ -1,34 +1,23 @@
 """What the log knows about the directories of hosts, before and after the rules by which they count."""
 
+from control_loop import ControlLoop
 from scheduling_volumes import deploy, nodes, on_hosts, run
 
 from raftyard.actors.state.machine import ClusterState
-from raftyard.actors.state.rules import Rules
 from raftyard.actors.state.values import commands as c
-from raftyard.actors.state.values.number_runs import report_updates
-from raftyard.actors.state.values.task_states import TaskState
 
 DB = {"image": "postgres", "restart": "always", "volumes": ["/srv/db:/data"]}
-BEFORE = Rules.DIRECTORIES_ARE_DATA - 1
 
 
-def upgrade(loop):
-    loop.do(c.PassTime(term=1, clock_ms=loop.state.clock_ms() + 1, rules=c.RULES))
-
-
-def test_older_rules_start_a_database_without_its_directory():
-    loop = on_hosts(rules=BEFORE)
-    deploy(loop, db=DB)
-    loop.status("n0", "down")
-    run(loop)
+def test_entries_of_rules_8_start_a_database_without_its_directory():
+    loop = ControlLoop().replay(8, "a database with a directory loses n0")
     assert nodes(loop) == ["n1"]
 
 
 def test_a_running_database_is_adopted_where_it_is():
-    loop = on_hosts(rules=BEFORE)
-    deploy(loop, db=DB)
+    loop = ControlLoop().replay(8, "a database with a directory runs on n0")
     before = loop.tasks("shop_db")
-    upgrade(loop)
+    loop.upgrade()
     run(loop)
     assert loop.tasks("shop_db") == before
     loop.status("n0", "down")
@@ -37,13 +26,9 @@ def test_a_running_database_is_adopted_where_it_is():
 
 
 def test_a_job_between_two_runs_is_adopted_where_it_has_run_last():
-    loop = on_hosts(rules=BEFORE)
-    loop.status("n0", "down")
-    deploy(loop, db=DB | {"restart": "no", "deploy": {"mode": "replicated-job"}})
-    done = report_updates([(id, TaskState.COMPLETE) for id in loop.state.desired_tasks("shop_db").ids.tolist()])
-    assert loop.do(c.ReportTasks(node="n1", incarnation=1, updates=done)).ok
+    loop = ControlLoop().replay(8, "a job with a directory completes on n1")
     assert not loop.tasks("shop_db")
-    upgrade(loop)
+    loop.upgrade()
     assert loop.state.volume_table().where("/srv/db") == "on n1"
 
 

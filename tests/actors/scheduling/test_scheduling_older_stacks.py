@@ -45,7 +45,7 @@ def upgrade(rules=17):
     loop = ControlLoop()
     loop.state.restore(b64decode(Path(__file__).with_name(f"recorded_networking_{rules}.base64").read_text()))
     loop.index = 100
-    loop.do(c.PassTime(term=1, clock_ms=1, rules=c.RULES))
+    loop.upgrade()
     return loop
 
 

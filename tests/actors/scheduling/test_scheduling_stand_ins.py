@@ -8,11 +8,11 @@ from raftyard.actors.state.values.number_runs import report_updates
 from raftyard.actors.state.values.task_states import TaskState
 
 
-def returned(rules=c.RULES, services=("web",)):
+def returned(services=("web",)):
     """The third of three hosts is back, and the successors of its replicas have not started."""
     loop = ControlLoop()
     for name in ("n0", "n1", "n2"):
-        loop.do(c.AddNode(name=name, host=name, port=None, capacity=4, rules=rules, host_id=name))
+        loop.do(c.AddNode(name=name, host=name, port=None, capacity=4, host_id=name))
         loop.do(c.Observe(node=name, runtimes=("container",)))
     for service in services:
         loop.put(service, image="web", replicas=3)
@@ -71,5 +71,6 @@ def test_a_drain_waits_for_the_successor_with_start_first():
     assert assigned(loop) == ["web"]
 
 
-def test_it_stops_at_once_by_earlier_rules():
-    assert assigned(returned(rules=8)) == []
+def test_entries_of_rules_8_stop_it_at_once():
+    loop = ControlLoop().replay(8, "n2 returns before the successor of its replica starts")
+    assert assigned(loop) == []

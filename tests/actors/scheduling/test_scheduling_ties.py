@@ -165,6 +165,7 @@ def test_a_snapshot_of_rules_16_keeps_them():
     shop = Shop({})
     shop.state = ClusterState()
     shop.state.restore(b64decode(Path(__file__).with_name("recorded_ties.base64").read_text()))
+    shop.upgrade()
     assert (shop.spec.placement.tied_to, shop.spec.direct_ports) == (("n1",), True)
     assert (shop.deploy({"image": "nginx:2"}), shop.settings) == ([], KEPT)
 

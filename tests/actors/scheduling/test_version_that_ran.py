@@ -144,14 +144,10 @@ def test_a_service_that_stops_for_its_steps_returns_until_one_has_opened_its_dat
     assert shop.running() == ["web:5"]
 
 
-def test_older_rules_let_the_replica_wait_and_an_upgrade_keeps_what_runs():
-    for upgrades, expected in ((False, []), (True, ["web:1"])):
-        shop = Shop(rules=18)
-        shop.release("job:1", "web:1", **DATA)
-        shop.release("bad:2", "web:2", **DATA)
-        if upgrades:
-            shop.do(c.PassTime(term=shop.term, clock_ms=shop.state.clock_ms() + 1, rules=c.RULES))
-        assert shop.lose_web() == expected
+def test_an_upgrade_keeps_the_version_that_ran_under_rules_18():
+    shop = Shop().replay(18, "web:2 waits for a job that has failed")
+    shop.upgrade()
+    assert shop.lose_web() == ["web:1"]
 
 
 def test_the_old_version_does_not_return_to_a_network_volume_that_the_new_one_has_opened():

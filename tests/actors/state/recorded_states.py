@@ -3,6 +3,8 @@
 from base64 import b64decode
 from pathlib import Path
 
+from state_rules import upgrade_state
+
 from raftyard.actors.state.machine import ClusterState
 
 
@@ -10,6 +12,11 @@ def restore(name):
     state = ClusterState()
     state.restore(b64decode(Path(__file__).with_name(name).read_text()))
     return state
+
+
+def restore_upgraded(name):
+    """Restore a snapshot, and put today's rules into effect, as a leader does before it decides anything."""
+    return upgrade_state(restore(name))
 
 
 def apply(state, command):

@@ -1,8 +1,8 @@
 """Applies commands to a state, as a log would."""
 
 import msgspec
+from state_rules import new_state
 
-from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.number_runs import PLAN, pack, report_updates
 
@@ -11,7 +11,7 @@ class Log:
     """A state and its log: every command goes through its bytes, every promise is checked after it."""
 
     def __init__(self, nodes=0, capacity=10):
-        self.state, self.index, self.term, self.calls = ClusterState(), 0, 1, 0
+        self.state, self.index, self.term, self.calls = new_state(), 0, 1, 0
         for number in range(nodes):
             self.add(f"n{number}", capacity)
 

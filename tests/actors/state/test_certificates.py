@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from state_rules import new_state
+
 from raftyard.actors.state import ClusterState
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.certificates import CertificateRecord, Source, best_for, is_for
@@ -41,7 +43,7 @@ def test_a_new_certificate_of_the_user_is_used_at_once_for_all_of_its_domains() 
 
 
 def test_of_two_hosts_that_obtain_a_certificate_at_the_same_time_one_is_refused() -> None:
-    state = ClusterState()
+    state = new_state()
     first, second, renewed = (certificate("a.test", digest=digest) for digest in ("1", "2", "3"))
     assert state.apply(1, 1, c.StoreCertificate(certificate=first, replaces="")).ok
     refused = state.apply(2, 1, c.StoreCertificate(certificate=second, replaces=""))

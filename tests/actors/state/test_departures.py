@@ -1,13 +1,10 @@
 """Who has the domains and ports of a service that has left its stack, and what is stored about it."""
 
-from base64 import b64decode
-from pathlib import Path
-
 import pytest
+from recorded_states import restore_upgraded
 from released_stack import ReleasedStack
 
 from raftyard.actors.parsing.specs import read_spec
-from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.releases.exclusive_resources import NamedSpec, list_conflicts
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.departures import Leaver
@@ -78,8 +75,7 @@ def test_a_decision_that_a_deployment_has_overtaken_is_ignored():
 
 
 def test_a_departure_that_was_stored_with_rules_19_continues():
-    state = ClusterState()
-    state.restore(b64decode(Path(__file__).with_name("recorded_departure.base64").read_text()))
+    state = restore_upgraded("recorded_departure.base64")
     assert holders(state) == (["shop_web"], ["shop_app"])
     assert [*state.newest_release("shop").services] == ["shop_app"]
     web = state.service_table().known("shop_web")

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from control_loop import choose_command
+from recorded_states import restore_upgraded
 
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.state.machine import ClusterState
@@ -40,8 +41,7 @@ def test_earlier_images_are_only_recorded_once_all_hosts_know_of_them(rules, ima
 
 
 def test_the_stored_images_of_earlier_versions_stay_readable():
-    state = ClusterState()
-    state.restore(b64decode(Path(__file__).with_name("recorded_earlier_images.base64").read_text()))
+    state = restore_upgraded("recorded_earlier_images.base64")
     assert set(state.list_rollback_builds(())) == {"sha256:1", "sha256:2"}
     assert image_after_rollback(state, 1) == "sha256:1"
 
@@ -88,8 +88,7 @@ def test_stored_kept_and_rejected_images_stay_readable():
 
 
 def test_the_stored_time_of_a_lookup_and_the_images_of_a_removed_service_stay_readable():
-    state = ClusterState()
-    state.restore(b64decode(Path(__file__).with_name("recorded_removed_images.base64").read_text()))
+    state = restore_upgraded("recorded_removed_images.base64")
     spec = read_spec({"image": "web", "force_update": 1}, name="web")
     apply(state, c.PutService(name="web", spec=spec, looks_up=True))
     lookups = {lookup.template.service: lookup for lookup in state.assignments("n0").lookups}

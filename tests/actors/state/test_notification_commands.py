@@ -1,5 +1,7 @@
 """What the log remembers about notifications: each problem is told once, and forgotten when it is over."""
 
+from state_rules import new_state
+
 from raftyard.actors.state import ClusterState
 from raftyard.actors.state.notification_commands import MOST_WAITING
 from raftyard.actors.state.values import commands as c
@@ -13,7 +15,7 @@ class Log:
     """A log with two receivers."""
 
     def __init__(self) -> None:
-        self.state, self.index = ClusterState(), 0
+        self.state, self.index = new_state(), 0
         for name in ("anna", "ops"):
             assert self.add(c.AddReceiver(name=name, url=f"https://{name}.test/"))
 

@@ -1,7 +1,7 @@
 """Handovers, ranks and repeated jobs that were stored with rules 16 open in every later version."""
 
 import msgspec
-from recorded_states import apply, restore
+from recorded_states import apply, restore, restore_upgraded
 
 from raftyard.actors.replicas.copies.keeper import PoolNote
 from raftyard.actors.state.values import commands as c
@@ -29,7 +29,7 @@ def test_a_pool_remembers_both_of_its_takeovers():
 
 
 def test_a_handover_in_progress_can_be_finished():
-    state = restore("recorded_handover.base64")
+    state = restore_upgraded("recorded_handover.base64")
     step = HandoverStep("hand-over", "00000002")
 
     assert apply(state, c.DecideHandover(stack="shop", revision=153, term=1, step=step)).ok

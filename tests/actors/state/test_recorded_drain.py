@@ -1,16 +1,9 @@
 """A drain that was stored with rules 16 waits for the same services in every later version."""
 
-from base64 import b64decode
-from pathlib import Path
+from recorded_states import restore, restore_upgraded
 
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.values import commands as c
-
-
-def restore() -> ClusterState:
-    state = ClusterState()
-    state.restore(b64decode(Path(__file__).with_name("recorded_drain.base64").read_text()))
-    return state
 
 
 def set_availability(state: ClusterState, availability: c.Availability) -> tuple[tuple[str, int], ...]:
@@ -20,14 +13,14 @@ def set_availability(state: ClusterState, availability: c.Availability) -> tuple
 
 
 def test_a_drain_remembers_its_replicated_services_until_it_ends():
-    state = restore()
+    state = restore_upgraded("recorded_drain.base64")
     assert [node.displaced for node in state.nodes()] == [(), (("web", 2),)]
     assert set_availability(state, "drain") == (("web", 2),)
     assert set_availability(state, "active") == ()
 
 
 def test_older_rules_record_nothing(monkeypatch):
-    state = restore()
+    state = restore("recorded_drain.base64")
     set_availability(state, "active")
     monkeypatch.setattr(state._tables, "rules", 15)
     assert set_availability(state, "drain") == ()

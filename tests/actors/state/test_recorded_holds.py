@@ -7,8 +7,6 @@ from ordered_stack import OrderedStack
 from recorded_holds import shop
 from recorded_logs import unpack
 
-from raftyard.actors.state.values import commands as c
-
 pytestmark = pytest.mark.slow
 
 
@@ -17,13 +15,13 @@ def replay(name):
     recording = unpack(Path(__file__).with_name(name).read_text())
     stacks.index = max(recording.snapshots)
     stacks.state.restore(recording.snapshots[stacks.index])
-    stacks.finish()
-    stacks.started = []
+    stacks.ignore_present_tasks()
     return stacks
 
 
 def upgrade(stacks):
-    stacks.run(c.PassTime(term=stacks.term, clock_ms=stacks.state.clock_ms() + 1, rules=c.RULES))
+    stacks.upgrade()
+    stacks.finish()
 
 
 def test_an_upgrade_replaces_no_replica_and_starts_no_held_version():
@@ -36,12 +34,10 @@ def test_an_upgrade_replaces_no_replica_and_starts_no_held_version():
     assert stacks.started == ["failed_report:1"]  # The run that 0.7.0 has kept waiting.
 
 
-@pytest.mark.parametrize("is_upgraded", [False, True])
 @pytest.mark.parametrize("stack", ["failed", "running", "paused", "restarted", "repaired"])
-def test_a_lost_replica_returns_with_the_version_that_ran(stack, is_upgraded):
+def test_a_lost_replica_returns_with_the_version_that_ran(stack):
     stacks = replay("recorded_log_19_held.base64")
-    if is_upgraded:
-        upgrade(stacks)
+    upgrade(stacks)
     stacks.stack, stacks.started = stack, []
 
     stacks.kill("web")

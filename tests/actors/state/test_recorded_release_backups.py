@@ -1,13 +1,13 @@
 """The backups before releases, as they were stored with rules 19, continue in every later version."""
 
-from recorded_states import apply, restore
+from recorded_states import apply, restore, restore_upgraded
 
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.volume_backups import Snapshot
 
 
 def test_one_release_keeps_its_backup_and_the_next_still_waits_for_its_own():
-    state = restore("recorded_release_backups.base64")
+    state = restore_upgraded("recorded_release_backups.base64")
     assert state.list_kept_snapshots("shop_data") == ("00000001",)
     assert state.waits_for("shop_web") == ("the backup before the release",)
 

@@ -1,6 +1,6 @@
 """A stack that was stored with rules 16 keeps its attempts and its notes in every later version."""
 
-from recorded_states import restore
+from recorded_states import restore, restore_upgraded
 
 from raftyard.actors.state.values import commands as c
 
@@ -13,7 +13,7 @@ def test_a_stack_keeps_its_attempts_and_its_notes():
 
 
 def test_a_token_only_records_the_notes_of_its_own_stack():
-    state = restore("recorded_retries.base64")
+    state = restore_upgraded("recorded_retries.base64")
     for stack, is_permitted in (("blog", False), ("shop", True)):
         command = c.Authored(author="ci", stacks=(stack,), command=c.RecordNotes(name="shop"))
         assert state.apply(state.applied_index + 1, 1, command).ok == is_permitted

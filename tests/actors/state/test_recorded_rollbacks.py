@@ -1,23 +1,18 @@
 """Stacks that were stored with rules 16 to 18 can be rolled back in every later version."""
 
-from base64 import b64decode
-from pathlib import Path
-
 import pytest
 from control_loop import choose_command
 from msgspec.structs import replace
+from recorded_states import restore
+from state_rules import upgrade_state
 
-from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.values import commands as c
 
 
 def restore_upgraded(name):
-    state = ClusterState()
-    state.restore(b64decode(Path(__file__).with_name(f"{name}.base64").read_text()))
-    state.hosts = replace(state.hosts, all=tuple(replace(host, rules=c.RULES) for host in state.hosts.all))
+    state = restore(f"{name}.base64")
     services = state.services()
-    apply(state, c.PassTime(term=1, clock_ms=state.clock_ms(), rules=c.RULES))
-    assert (state.rules, state.services()) == (c.RULES, services), "an upgrade replaces nothing"
+    assert upgrade_state(state).services() == services, "an upgrade replaces nothing"
     return state
 
 
@@ -70,8 +65,7 @@ def test_stored_targets_become_the_first_releases(name, outcomes):
 
 
 def test_entries_of_older_rules_roll_back_as_they_did_but_not_after_the_upgrade():
-    state = ClusterState()
-    state.restore(b64decode(Path(__file__).with_name("recorded_partly_failed_17.base64").read_text()))
+    state = restore("recorded_partly_failed_17.base64")
     apply(state, c.RemoveStack(name="shop"))
     assert (apply(state, c.RollBackStack(name="shop")), state.newest_release("shop")) == ({"shop:2"}, None)
     upgraded = restore_upgraded("recorded_partly_failed_17")

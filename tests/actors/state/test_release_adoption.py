@@ -5,14 +5,8 @@ from released_stack import ReleasedStack
 
 from raftyard.actors.state.values import commands as c
 
-UNDONE = {"image": "bad", "update": {"failure_action": "rollback"}}
 STEPS = {
     "update": lambda shop: shop.begin(web="3", worker="3"),
-    "break": lambda shop: shop.begin(web="bad", worker="3"),
-    "fall-back": lambda shop: shop.begin(web=UNDONE, worker="3"),
-    "rollback": lambda shop: shop.do(c.RollBackStack(name="shop")),
-    "restart": lambda shop: shop.do(c.RestartService(name="web")),
-    "down": lambda shop: shop.do(c.RemoveStack(name="shop")),
     "wait": ReleasedStack.finish,
 }
 
@@ -45,10 +39,13 @@ def upgrade(shop):
     ],
 )
 def test_the_rules_can_change_at_any_moment(story, image, service):
-    shop = ReleasedStack(rules=17)
-    for tag in "12":
-        shop.deploy(web=tag, worker=tag)
-    for step in story.split():
-        assert step != "upgrade" or shop.state.rules == 17
-        (STEPS | {"upgrade": upgrade})[step](shop)
+    """`web` and `worker` have had the images 1 and 2, and the steps before the upgrade come from a log of rules 17.
+
+    In `break`, `web` gets an image that fails. In `fall-back`, it also asks for an automatic rollback.
+    """
+    before, _, after = story.partition(" upgrade")
+    shop = ReleasedStack().replay(17, f"two releases, then {before}")
+    upgrade(shop)
+    for step in after.split():
+        STEPS[step](shop)
     assert shop.roll_back(service)["web"] == image

@@ -61,10 +61,9 @@ def test_the_list_and_the_plan_name_the_numbers(shop):
     assert describe_rollback(shop.choose()) == {"web": "image 1, 3 replicas"}
 
 
-def test_under_released_rules_it_is_none():
-    shop = ReleasedStack(rules=18)
-    deploy_all(shop, scaled("1", 3), scaled("1", 1))
-    assert [*shop.outcomes()] == [1]
+def test_under_rules_18_it_is_none():
+    shop = ReleasedStack().replay(18, "a second deployment only changes the number of replicas")
+    assert ([*shop.outcomes()], count(shop)) == ([1], 1)
 
 
 def test_a_file_without_a_number_makes_no_release_after_down(shop):

@@ -1,12 +1,13 @@
 """Numbers for networks that span all hosts, and for the hosts in them."""
 
-from raftyard.actors.state.machine import ClusterState
+from state_rules import new_state
+
 from raftyard.actors.state.values import commands as c
 
 
 class Log:
     def __init__(self) -> None:
-        self.state = ClusterState()
+        self.state = new_state()
         self.index = 0
 
     def add(self, command: c.Command) -> bool:
@@ -32,7 +33,8 @@ def log_with(*hosts: str) -> Log:
     log = Log()
     for number, id in enumerate(hosts):
         address = f"10.0.0.{number}:7999"
-        assert log.add(c.AdmitHost(id=id, address=address, key=id, api=address, secret="s", founds=not number))
+        host = c.AdmitHost(id=id, address=address, key=id, api=address, secret="s", founds=not number, rules=c.RULES)
+        assert log.add(host)
     return log
 
 
@@ -78,6 +80,8 @@ def test_all_networks_are_in_the_range_of_the_first_until_none_is_left() -> None
 def test_a_single_process_keeps_its_numbers_when_it_founds_a_cluster() -> None:
     log = log_with()
     assert log.claim("", "shop")
-    assert log.add(c.AdmitHost(id="a", address="10.0.0.1:7999", key="a", api="", secret="s", founds=True))
+    assert log.add(
+        c.AdmitHost(id="a", address="10.0.0.1:7999", key="a", api="", secret="s", founds=True, rules=c.RULES)
+    )
     assert (log.names, log.numbers) == (("shop",), {"a": 1})
     assert not log.claim("", "blog")

@@ -202,7 +202,7 @@ def test_a_key_is_known_for_its_time_however_many_other_calls_come(monkeypatch):
     log = Log(nodes=1)
 
     def call(key, at_ms):
-        log.do(c.PassTime(term=1, clock_ms=at_ms, rules=c.RULES))
+        log.do(c.PassTime(term=1, clock_ms=at_ms))
         outcome = log.submit(key=key, web=1)
         if not outcome.duplicate:
             log.execute()

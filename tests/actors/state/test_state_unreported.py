@@ -2,6 +2,7 @@
 
 import msgspec
 import pytest
+from state_rules import new_state
 
 from raftyard.actors.state.machine import ClusterState, SnapshotError
 from raftyard.actors.state.snapshots import OLDEST_FORMAT, SNAPSHOT_FORMAT
@@ -23,7 +24,7 @@ def kept(state: ClusterState, after: int = 0) -> list[tuple[int, int, str]]:
 
 
 def test_events_are_kept_in_order_until_they_are_reported():
-    state = ClusterState()
+    state = new_state()
     for index in (3, 5, 6):
         add(state, index)
     assert kept(state) == [(3, 0, "node-added"), (5, 3, "node-added"), (6, 5, "node-added")]
@@ -36,14 +37,14 @@ def test_events_are_kept_in_order_until_they_are_reported():
 
 
 def test_an_entry_without_events_is_not_kept():
-    state = ClusterState()
+    state = new_state()
     add(state, 1)
     assert not state.apply(2, 1, c.RemoveNode(name="nobody")).ok
     assert [index for index, _, _ in kept(state)] == [1]
 
 
 def test_a_snapshot_has_what_is_untold_and_a_member_that_begins_with_it_agrees():
-    state, other = ClusterState(), ClusterState()
+    state, other = new_state(), ClusterState()
     for index in (1, 2, 3):
         add(state, index)
     state.apply(4, 1, c.Told(index=2))

@@ -61,7 +61,7 @@ def test_the_leftovers_that_a_host_with_version_0_7_reports_are_a_problem():
 
 def test_a_call_that_scales_data_has_the_outcome_that_the_sessions_of_version_0_6_store():
     stored = b"\x85\xa2ok\xc3\xa4code\xabscales-data\xa6reason\xa0\xa7version\x00\xabis_finished\xc2"
-    shop = ReleasedStack(rules=18)
+    shop = ReleasedStack()
     shop.begin(db={"image": "db", "volumes": [{"source": "data", "target": "/data"}]})
     machine = ClusterMachine(shop.state, SimpleNamespace(entry_term=1))
     call = c.ServiceCall(id="a", services=(c.ServiceRequest(name="db", replicas=2),))

@@ -1,6 +1,8 @@
 """A log, the state that applies it, and the leader's loop, without any actor: plan, apply, repeat."""
 
 import msgspec
+from older_logs import read_older_log
+from state_rules import new_state
 
 from raftyard.actors.parsing.calls import service_requests
 from raftyard.actors.parsing.nodes import read_node
@@ -30,12 +32,29 @@ def choose_command(state, command):
 
 
 class ControlLoop:
-    """Every command goes through its bytes, and every promise of the state is checked after it."""
+    """Every command goes through its bytes, and every promise of the state is checked after it.
+
+    Like a leader, it only decides under today's rules. For older ones, `replay` a log, and then `upgrade`.
+    """
 
     def __init__(self, nodes=0, capacity=100):
-        self.state, self.index, self.term, self.calls = ClusterState(), 0, 1, 0
+        self.state, self.index, self.term, self.calls = new_state(), 0, 1, 0
         for number in range(nodes):
             self.add(f"n{number}", capacity)
+
+    def replay(self, rules, story):
+        """Replace the state by the one that a log of `older_logs.py` gives, and return the loop."""
+        self.state, self.index = ClusterState(), 0
+        for term, command in read_older_log(rules, story):
+            self.term = term
+            self.calls += isinstance(command, c.SubmitCall)
+            self.apply(command)
+        assert self.state.rules == rules
+        return self
+
+    def upgrade(self):
+        """Put today's rules into effect."""
+        assert self.do(c.PassTime(term=self.term, clock_ms=self.state.clock_ms(), rules=c.RULES)).ok
 
     def do(self, command):
         try:
@@ -48,6 +67,7 @@ class ControlLoop:
 
     def decide_replacements(self):
         """Do what a leader does before every plan."""
+        assert self.state.rules >= c.OLDEST_RULES, "a leader first puts its rules into effect"
         while has_undecided(self.state):
             if decided := plan_replacements(self.state):
                 self.apply(decided)
@@ -89,6 +109,7 @@ class ControlLoop:
 
     def next_command(self):
         """What a leader would propose now; None at rest."""
+        assert self.state.rules >= c.OLDEST_RULES, "a leader first puts its rules into effect"
         head = self.state.head()
         if head is not None:
             plan = plan_call(self.state, head)

@@ -31,10 +31,10 @@ def cron(tag, **needs):
 class OrderedStack(ReleasedStack):
     """Methods take the names of the Compose file. `started` lists each replica that has been placed, as `web:2`."""
 
-    def __init__(self, rules=c.RULES):
+    def __init__(self):
         self.stack, self.started, self.is_slow = "shop", [], True
         self.failing, self._seen = "bad", set()
-        super().__init__(rules)
+        super().__init__()
 
     def up(self, *, only=(), **services):
         document = {"services": services, "volumes": {"files": None}}
@@ -65,6 +65,10 @@ class OrderedStack(ReleasedStack):
     def finish(self):
         for _ in range(3):
             super().finish()
+
+    def ignore_present_tasks(self):
+        """Keep the replicas of a restored state out of `started`."""
+        self._seen |= {task.id for task in self.state.tasks_of("n0")}
 
     def end_slow_replicas(self):
         self.is_slow = False

@@ -13,9 +13,8 @@ from raftyard.actors.state.values.task_states import TaskState
 class ReleasedStack(ControlLoop):
     """Services are given by their image, or by their spec. Replicas of an image whose name has `bad` fail at once."""
 
-    def __init__(self, rules=c.RULES):
-        super().__init__()
-        self.do(c.AddNode(name="n0", host="localhost", port=None, capacity=100, rules=rules))
+    def __init__(self):
+        super().__init__(nodes=1)
 
     def begin(self, *, by_token=False, keeps=(), **services):
         specs = {name: {"image": spec} if isinstance(spec, str) else spec for name, spec in services.items()}

@@ -4,6 +4,7 @@ import os
 import random
 
 from control_loop import ControlLoop
+from state_rules import new_state
 
 from raftyard.actors.parsing.specs import read_spec
 from raftyard.actors.state.machine import ClusterState
@@ -21,10 +22,14 @@ class Storm(ControlLoop):
 
     def __init__(self, seed):
         super().__init__()
-        self.rng, self.other, self.ended = random.Random(seed), ClusterState(), {}
+        self.rng, self.other, self.ended = random.Random(seed), new_state(), {}
         self.late = self.last = None
         for _ in range(self.rng.randrange(1, 6)):
             self.join()
+
+    def replay(self, rules, story):
+        self.other = ClusterState()
+        return super().replay(rules, story)
 
     def apply(self, command):
         outcome = super().apply(command)

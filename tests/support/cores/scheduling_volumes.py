@@ -6,7 +6,6 @@ from msgspec.structs import replace
 from scheduling_storm import Storm, in_peace
 
 from raftyard.actors.parsing.compose.document import read_stack
-from raftyard.actors.state.rules import Rules
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.specs.volumes import SLOT
 from raftyard.actors.state.tables.volume_places import mounted_by
@@ -15,13 +14,14 @@ from raftyard.actors.state.values.number_runs import PLAN, pack
 from raftyard.actors.state.values.task_states import TaskState
 
 DB = {"image": "postgres", "volumes": ["data:/var/lib/postgresql/data"]}
+RECORDED_STORMS = 60
 
 
-def on_hosts(hosts="abc", rules=c.RULES):
+def on_hosts(hosts="abc"):
     """One node on each of these hosts: n0, n1, ..."""
     loop = ControlLoop()
     for number, host in enumerate(hosts):
-        loop.do(c.AddNode(name=f"n{number}", host="x", port=None, capacity=10, host_id=host, rules=rules))
+        loop.do(c.AddNode(name=f"n{number}", host="x", port=None, capacity=10, host_id=host))
     return loop
 
 
@@ -62,14 +62,13 @@ class VolumeStorm(Storm):
     """Nodes are on three hosts, and services mount volumes. `newest`: the engine to which replicas wrote last,
     by volume. `divided`: volumes that older rules have started on several."""
 
-    def __init__(self, seed, rules=c.RULES):
+    def __init__(self, seed):
         self.newest, self.divided = {}, []
-        self.rules = rules
         super().__init__(seed)
 
     def add(self, name, capacity=100):
         host = self.rng.choice("abc")
-        return self.do(c.AddNode(name=name, host="x", port=None, capacity=capacity, host_id=host, rules=self.rules))
+        return self.do(c.AddNode(name=name, host="x", port=None, capacity=capacity, host_id=host))
 
     def do(self, command):
         if isinstance(command, c.PutService):
@@ -93,8 +92,6 @@ class VolumeStorm(Storm):
         """A replica never starts on an engine without the newest data of its volumes, unless a user has said so. Only
         what replicas write counts here, whatever the state has recorded."""
         tables = self.state._tables
-        if self.state.rules < Rules.VOLUMES_ARE_RECORDED:
-            return
         if isinstance(command, c.UseVolume):
             self.divided = [name for name in self.divided if name != command.name]
             self.newest[command.name] = tables.nodes.engine_of(self.state.node(command.node).number)
@@ -125,13 +122,10 @@ class VolumeStorm(Storm):
                 places.setdefault(name, {})[tables.nodes.engine_of(task.node)] = None
         self.divided = [name for name, engines in places.items() if len(engines) > 1]
         self.newest = {name: engine for name, (engine, *others) in places.items() if not others}
-        self.rules = c.RULES
-        self.do(c.PassTime(term=self.term, clock_ms=self.state.clock_ms() + 1, rules=c.RULES))
+        super().upgrade()
 
     def work(self):
         super().work()
-        if self.rules < c.RULES:
-            return
         volumes = list(self.state.volume_table().places)
         if volumes and self.rng.random() < 0.2:
             self.do(c.UseVolume(name=self.rng.choice(volumes), node=self.somebody()))
@@ -174,14 +168,18 @@ class VolumeStorm(Storm):
 
 
 def run_upgrade(seed):
-    run_storm(seed, rules=Rules.VOLUMES_ARE_RECORDED - 1)
+    """Continue one of the storms that were recorded before replicas stayed with their volumes."""
+    storm = VolumeStorm(seed).replay(6, f"volume storm {seed % RECORDED_STORMS}")
+    storm.upgrade()
+    check_storm(storm)
 
 
-def run_storm(seed, rules=c.RULES):
-    storm = VolumeStorm(seed, rules)
-    if rules < c.RULES:
-        storm.rage(50)
-        storm.upgrade()
+def run_storm(seed):
+    check_storm(VolumeStorm(seed))
+
+
+def check_storm(storm):
+    """Play random events, and check that all replicas end up where their data is."""
     storm.rage(60)
     in_peace(storm)
     assert storm.state.digest() == storm.other.digest()
