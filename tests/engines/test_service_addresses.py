@@ -74,6 +74,7 @@ def test_one_address_leads_to_healthy_replicas_and_prefers_local_ones(hosts: lis
         assert who_receives(sender, address, near, *far) is near
         here.replicas[near]["healthy"] = False
         here.tell()
+        sender.settimeout(0.5)
 
         def is_answered_from_afar() -> bool:
             try:
