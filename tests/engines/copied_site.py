@@ -125,11 +125,14 @@ class DiskCluster(SharedCluster):
             yield
 
     def upgrade(self, host: Host, program: str | None = None) -> None:
-        """Restart its server with another version, by default this one. Later restarts keep that version."""
-        self.stop(host)
+        """Later restarts of this host keep the version."""
         self._programs[host] = program
-        self.serve(host, "serve")
-        until(lambda: all(map(self.is_complete, self.hosts)), PATIENCE_S)
+        super().upgrade(host, program)
+
+    def upgrade_all_at_once(self, *, with_reboot: bool = False) -> None:
+        assert not with_reboot, "the disks would not be mounted"
+        self._programs = dict.fromkeys(self.hosts)
+        super().upgrade_all_at_once()
 
     def serve(self, host: Host, *words: str) -> None:
         self.program = self._programs[host]
@@ -205,9 +208,8 @@ class CopiedSite:
     def run(self, *words: str, may_fail: bool = False) -> str:
         server = {"RAFTYARD_API": f"http://{self.cluster.present[0].address}:8000", "TOKEN": "benchmark"}
         print(time.strftime("%T"), "$ raftyard", *words, flush=True)
-        ran = subprocess.run(
-            [RAFTYARD, *words], env=os.environ | server, input="", capture_output=True, text=True, check=False
-        )
+        command = [self.cluster.program or RAFTYARD, *words]
+        ran = subprocess.run(command, env=os.environ | server, input="", capture_output=True, text=True, check=False)
         print(ran.stdout + ran.stderr, end="", flush=True)
         assert may_fail or ran.returncode == 0
         return ran.stdout + ran.stderr

@@ -12,8 +12,10 @@ from pathlib import Path
 RAFTYARD = str(Path(sys.executable).with_name("raftyard"))
 
 
-def printed(environment: Mapping[str, str], *words: str, typed: str = "") -> str:
-    ran = subprocess.run([RAFTYARD, *words], env=environment, input=typed, capture_output=True, text=True, check=False)
+def printed(environment: Mapping[str, str], *words: str, typed: str = "", program: str | None = None) -> str:
+    """Run a command of this version, or of the one in `program`, and return its output."""
+    command = [program or RAFTYARD, *words]
+    ran = subprocess.run(command, env=environment, input=typed, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stdout + ran.stderr
     return ran.stdout
 

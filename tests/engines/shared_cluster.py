@@ -5,7 +5,9 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
@@ -73,6 +75,27 @@ class SharedCluster(HostCluster):
         finally:
             host.run(program, "-D", chain, *rule[rule[0].isdigit() :])
 
+    # -- upgrades
+
+    def upgrade(self, host: Host, program: str | None = None) -> None:
+        """Restart its server with another version, by default this one."""
+        self.stop(host)
+        self.program = program
+        self.serve(host, "serve")
+        until(lambda: all(map(self.is_complete, self.hosts)), PATIENCE_S)
+
+    def upgrade_all_at_once(self, *, with_reboot: bool = False) -> None:
+        """Stop all servers, and then start this version everywhere, as releases before the previous one require."""
+        with ThreadPoolExecutor() as threads:  # A server that runs longer could replace the replicas of the others.
+            list(threads.map(self.stop, self.hosts))
+        self.program = None
+        for host in self.hosts:
+            if with_reboot:
+                host.restart()
+                host.run(*MTU)
+            self.serve(host, "serve")
+        until(lambda: all(map(self.is_complete, self.hosts)), PATIENCE_S)
+
     # -- between tests
 
     def problems(self, host: Host | None = None) -> list[dict[str, Any]]:
@@ -136,6 +159,20 @@ class Lab:
     def close(self) -> None:
         self._cluster = None
         self._stack.close()
+
+
+def list_programs_of(command: str) -> list[str]:
+    """List the processes on all hosts that run code of this `released_command`, such as proxies and fences."""
+    source = Path(command).with_name("released")
+    listed = subprocess.run(
+        ["pgrep", "--list-full", "--full", f"{source}/"], capture_output=True, text=True, check=False
+    )
+    return listed.stdout.splitlines()
+
+
+def list_helpers(hosts: list[Host], name: str) -> set[str]:
+    """List the running containers of a helper program, such as `connector`."""
+    return {id for host in hosts for id in host.docker("ps", "--quiet", "--filter", f"name=raftyard-{name}").split()}
 
 
 def print_logs(hosts: list[Host]) -> None:

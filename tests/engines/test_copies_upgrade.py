@@ -1,4 +1,4 @@
-"""A released cluster is upgraded host by host, while clients write to a stack with copies and a database with standbys.
+"""The previous release is upgraded host by host, while clients write to a stack with copies and to standbys.
 
 The tests are the chapters of one story. While versions are mixed, a source of each version is cut off.
 """
@@ -22,7 +22,7 @@ from copied_site import (
 )
 from month.images import build_images
 from power_cuts import IS_POSSIBLE
-from released_versions import released_command
+from released_versions import PREVIOUS_RELEASE, released_command
 from shared_cluster import Lab, print_logs
 from standbys import Database
 
@@ -35,7 +35,6 @@ pytestmark = [
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(900),
 ]
-RELEASED = "e24b1744"
 
 
 class DatabaseOnDisks(Database):
@@ -47,7 +46,7 @@ class DatabaseOnDisks(Database):
 @pytest.fixture(scope="module")
 def cluster(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[DiskCluster]:
     folder = tmp_path_factory.mktemp("upgrade")
-    released = released_command(RELEASED, folder)
+    released = released_command(PREVIOUS_RELEASE, folder)
     build_images("blog")
     made = DiskCluster(lab, [*build_images("kiosk"), "mariadb:10.11", "redis:7", "postgres:15"], folder, released)
     yield made

@@ -2,9 +2,8 @@
 
 import pytest
 from released_versions import released_command
+from shared_cluster import SharedCluster
 from waiting import until
-
-from benchmarks._host_cluster import HostCluster
 
 pytestmark = [pytest.mark.engines, pytest.mark.release("upgrades"), pytest.mark.timeout(900)]
 
@@ -31,7 +30,7 @@ def list_containers(hosts, *labels):
 @pytest.mark.parametrize("released", ["37c9eef7", "992790eb"])
 def test_an_upgrade_replaces_no_container_and_starts_no_held_version(new_hosts, tmp_path, released, count):
     hosts = new_hosts[:count]
-    cluster = HostCluster(hosts, program=released_command(released, tmp_path))
+    cluster = SharedCluster(hosts, program=released_command(released, tmp_path))
 
     def read(service):
         return cluster.ask(hosts[0], "GET", f"services/{service}")
@@ -44,21 +43,13 @@ def test_an_upgrade_replaces_no_container_and_starts_no_held_version(new_hosts, 
     before = list_containers(hosts, "release")
     assert len(before) == 7
 
-    cluster.program = None
-    for host in hosts:
-        cluster.stop(host)
-        cluster.serve(host, "serve")
-        until(lambda host=host: cluster.is_complete(host), PATIENCE_S)
+    cluster.upgrade_all_at_once()
     assert list_containers(hosts, "release") == before
 
-    # Only log rules 20 and later let a deployment pass the failure of a job that it leaves out.
+    # Unlike those versions, this one lets a deployment pass the failure of a job that it leaves out.
     hotfix = describe_stack(3, "false") | {"x-raftyard-inactive": ["migrate"]}
-
-    def serves_hotfix():
-        cluster.ask(hosts[0], "PUT", "stacks/failed", hotfix)
-        return len(list_containers(hosts, "release=3")) == 3
-
-    until(serves_hotfix, PATIENCE_S)
+    cluster.ask(hosts[0], "PUT", "stacks/failed", hotfix)
+    until(lambda: len(list_containers(hosts, "release=3")) == 3, PATIENCE_S)
     assert len(list_containers(hosts, "release=2")) == 1  # The migration that is still running.
     assert set(list_containers(hosts, "raftyard.stack=migrating")) <= set(before)
     assert len(list_containers(hosts, "raftyard.stack=migrating")) == 4

@@ -18,8 +18,8 @@ from threading import Event, Thread
 import pytest
 from month.events import DJANGO, EVENTS, SMALL, WITH_STANDBYS, Shop
 from month.visitors import Visit, outage_s, summary
-from released_versions import released_command
-from shared_cluster import PATIENCE_S, SharedCluster
+from released_versions import PREVIOUS_RELEASE, released_command
+from shared_cluster import PATIENCE_S, SharedCluster, list_programs_of
 from waiting import until
 
 from benchmarks._hosts import Host
@@ -131,25 +131,36 @@ def test_the_real_shop_with_standbys_loses_the_host_of_its_primary(
 
 
 @pytest.mark.release("upgrades")
+def test_an_upgrade_with_the_real_shop_loses_no_request(shop_hosts: list[Host], tmp_path: Path) -> None:
+    old = released_command(PREVIOUS_RELEASE, tmp_path)
+    cluster = SharedCluster(shop_hosts, program=old, ALLOW_MOUNTS=str(tmp_path / "backups"))
+    with closing(Shop(cluster, DJANGO, tmp_path)) as shop:
+        before = shop.containers()
+        for host in shop_hosts:
+            cluster.upgrade(host)
+            shop.wait_until_served()
+        assert shop.containers() == before
+        assert not shop.lost_orders()
+        assert not shop.visitors.failed(0), summary(shop.visitors.failed(0))
+        print(f"the slowest request took {shop.visitors.longest_s:.1f} s")
+
+
+@pytest.mark.release("upgrades")
 @pytest.mark.parametrize(
     "release", ["9366b918", "13b3035b", "e24b1744", "0b5d9326", "c2c041f7", "bc26800f", "37c9eef7", "992790eb"]
 )
-def test_an_upgrade_with_the_real_shop_loses_no_request(shop_hosts: list[Host], tmp_path: Path, release: str) -> None:
+def test_the_real_shop_of_an_older_release_keeps_its_containers_and_orders(
+    shop_hosts: list[Host], tmp_path: Path, release: str
+) -> None:
     old = released_command(release, tmp_path)
     # 9366b918 cannot serve domains on all addresses of a machine with IPv6.
     cluster = SharedCluster(shop_hosts, program=old, PUBLISH_HOST="", ALLOW_MOUNTS=str(tmp_path / "backups"))
     with closing(Shop(cluster, DJANGO, tmp_path)) as shop:
-        before, nodes = shop.containers(), [shop.node(host) for host in shop_hosts]
-        shop.raftyard("node", "pause", *nodes)
-        cluster.program = None
-        for host in shop_hosts:
-            cluster.stop(host)
-            cluster.serve(host, "serve")
-            until(lambda host=host: cluster.is_complete(host), PATIENCE_S)
-            shop.wait_until_served()
-        assert shop.containers() == before
-        shop.raftyard("node", "activate", *nodes)
         shop.wait_until_served()
+        before = shop.containers()
+        cluster.upgrade_all_at_once()
+        until(lambda: not list_programs_of(old), PATIENCE_S)
+        shop.wait_until_served()
+        assert shop.containers() == before
         assert not shop.lost_orders()
-        assert not shop.visitors.failed(0), summary(shop.visitors.failed(0))
-        print(f"the slowest request took {shop.visitors.longest_s:.1f} s")
+        print(f"while the proxies were replaced: {summary(shop.visitors.failed(0))}")

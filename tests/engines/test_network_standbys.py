@@ -22,7 +22,8 @@ from raftyard.actors.runtimes.containers.members import driver_script
 from raftyard.actors.standbys.driver import DRIVER
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(900)]
-RELEASED = "13b3035b"
+ACCEPTS_STRAY_DATA = "13b3035b"
+"""A release with an earlier driver, which also accepted data outside the named volume."""
 
 
 @contextmanager
@@ -164,8 +165,7 @@ def test_a_restore_and_the_loss_of_hosts_for_good(database: Database) -> None:
 @pytest.mark.release("standbys")
 @pytest.mark.parametrize("new_hosts", [("postgres:15",)], indirect=True)
 def test_a_released_database_takes_writes_during_an_upgrade(new_hosts: list[Host], tmp_path: Path) -> None:
-    """That version also accepted data outside the named volume, as in the stack `stray`."""
-    cluster = SharedCluster(new_hosts, program=released_command(RELEASED, tmp_path))
+    cluster = SharedCluster(new_hosts, program=released_command(ACCEPTS_STRAY_DATA, tmp_path))
     database, stray = Database(cluster), Database(cluster, stack="stray")
     stray.service["volumes"] = ["data:/var/lib/postgresql"]
     stray.deploy()
@@ -178,11 +178,7 @@ def test_a_released_database_takes_writes_during_an_upgrade(new_hosts: list[Host
 
     before, started = database.members(), database.sql("select pg_postmaster_start_time()")
     with writes_continue(database, "upgrade of the servers"):
-        cluster.program = None
-        for host in new_hosts:
-            cluster.stop(host)
-            cluster.serve(host, "serve")
-            until(lambda host=host: cluster.is_complete(host), PATIENCE_S)
+        cluster.upgrade_all_at_once()
     assert (database.members(), database.sql("select pg_postmaster_start_time()")) == (before, started)
     assert count_new_drivers(database) == 0
 

@@ -15,13 +15,13 @@ from pathlib import Path
 import pytest
 from installed_server import copy_sources, readme_blocks
 from network_hosts import skip_without_namespaces
+from released_versions import PREVIOUS_RELEASE
 from rented_servers import PACKAGES, SERVERS, Rented, rented_servers
 from waiting import until
 from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(1800)]
 
-RELEASED = "f1083165"
 RELEASED_GET_COMMAND = "python3 -m venv .venv && .venv/bin/pip install -e ."
 PATIENCE_S = 120.0
 NAME = "server1"
@@ -102,7 +102,7 @@ def test_a_released_server_is_upgraded_and_rolled_back_to_its_first_release_with
 ) -> None:
     server = rented.machines[NAME]
     clone = server.path(CLONE)
-    archive = subprocess.check_output(["git", "-C", ROOT, "archive", RELEASED])
+    archive = subprocess.check_output(["git", "-C", ROOT, "archive", PREVIOUS_RELEASE])
     subprocess.run(["tar", "-x", "-C", clone], input=archive, check=True)
     server.use_earlier_wheels("trixie")
     follow_readme(rented, RELEASED_GET_COMMAND)

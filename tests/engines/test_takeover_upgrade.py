@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 from engine_case import engine_socket
 from moving_project import MovingProject
-from released_versions import released_command
+from released_versions import PREVIOUS_RELEASE, released_command
 from waiting import until
 from yard_process import free_base
 
 pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.release("takeovers"), pytest.mark.timeout(600)]
 
 PORT = 16392
-WITH_DOCKERS_PORTS = ("c2c041f7", "bc26800f", "37c9eef7", "992790eb")
+WITH_DOCKERS_PORTS = ("c2c041f7", "bc26800f", "37c9eef7", "992790eb", PREVIOUS_RELEASE)
 COMPOSE = f"""
 services:
   db:
@@ -45,7 +45,7 @@ def serving(command, project, folder):
     with (folder / "log").open("ab") as log:
         server = subprocess.Popen([command, "serve"], env=project.environment, cwd=folder, stdout=log, stderr=log)
         try:
-            until(lambda: is_well(project))
+            until(lambda: is_well(command, project))
             yield
         finally:
             server.terminate()
@@ -53,8 +53,8 @@ def serving(command, project, folder):
             print((folder / "log").read_text())  # pytest shows it if the test fails.
 
 
-def is_well(project):
-    return "All is well" in project.start("raftyard status").communicate()[0]
+def is_well(command, project):
+    return "All is well" in project.start(f"{command} status").communicate()[0]
 
 
 def read_page():

@@ -1,23 +1,29 @@
-"""A cluster of a released version with running stacks is upgraded host by host, as docs/hosts.md says.
+"""Three hosts of a released version with a running stack are upgraded, as the changelog says.
+
+The previous release is upgraded host by host. The servers of older releases are all stopped first.
 
 bash .ci/long upgrades
 """
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import urllib.request
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Event, Thread
+from typing import Any
 
 import pytest
-from released_versions import released_command
+from inside_replicas import printed
+from month.visitors import request
+from released_versions import PREVIOUS_RELEASE, released_command
+from shared_cluster import PATIENCE_S, SharedCluster, list_helpers, list_programs_of
 from waiting import until
 
-from benchmarks._host_cluster import HostCluster
 from benchmarks._hosts import Host
 
 pytestmark = [
@@ -26,29 +32,68 @@ pytestmark = [
     pytest.mark.timeout(900),
 ]
 
-RELEASED = "aec7f83"
-PATIENCE_S = 120.0
-NAME, PORT = "released", 8180
+VERSION_0_6 = "bc26800f"
+WITHOUT_SHARED_NETWORKS = "aec7f839"
+NAME, PORT, DOMAIN = "released", 8180, "released.example.com"
 """Of the stack."""
-SERVES = "echo $(hostname) >/tmp/index.html; exec httpd -f -p 80 -h /tmp"
-USUAL = {"image": "busybox:1", "command": ["sh", "-c", SERVES], "init": True}
-UPDATE = {"order": "start-first", "monitor": "1s"}
-STACK = {
-    "services": {
-        "web": USUAL
-        | {
-            "ports": [f"{PORT}:80"],
-            "deploy": {"replicas": 3, "update_config": UPDATE},
-            "x-raftyard": {"healthcheck": {"tcp": 80, "interval_s": 1}},
-        },
-        "db": USUAL,
+
+
+def describe_stack(release: str) -> dict[str, Any]:
+    """Return a stack that every release accepts. `web` serves the name of this release, and `db` its /data."""
+    usual = {"image": "busybox:1", "init": True}
+    web = usual | {
+        "command": ["sh", "-c", f"echo {release} >/tmp/index.html; exec httpd -f -p 80 -h /tmp"],
+        "ports": [f"{PORT}:80"],
+        "deploy": {"replicas": 3, "update_config": {"order": "start-first", "monitor": "1s"}},
+        "x-raftyard": {"healthcheck": {"tcp": 80, "interval_s": 1}},
     }
-}
+    serve_data = "mkdir -p /data; cd /data; [ -e index.html ] || echo nothing >index.html; exec httpd -f -p 80"
+    db = usual | {"command": ["sh", "-c", serve_data]}
+    return {"services": {"web": web, "db": db}}
 
 
-@pytest.fixture
-def released(tmp_path: Path) -> str:
-    return os.environ.get("RAFTYARD_RELEASED") or released_command(RELEASED, tmp_path)
+class Site:
+    """The stack with a domain, and with an order in a volume. Commands go to the server of a given host."""
+
+    def __init__(self, cluster: SharedCluster, folder: Path) -> None:
+        self._cluster, self._file = cluster, folder / "compose.json"
+        first = cluster.hosts[0]
+        self.deploy("first", first, cluster.program)
+        self.run(
+            first, "exec", f"{NAME}_db", "--", "sh", "-c", "echo teapot >/data/index.html", program=cluster.program
+        )
+        self.wait_until_serving("first")
+
+    def run(self, host: Host, *words: str, program: str | None = None, token: str = "benchmark") -> str:
+        server = {"RAFTYARD_API": f"http://{host.address}:8000", "TOKEN": token}
+        return printed(os.environ | server, *words, program=program)
+
+    def deploy(self, release: str, host: Host, program: str | None = None) -> None:
+        stack = describe_stack(release) | {"volumes": {"data": {}}}
+        stack["services"]["web"]["x-raftyard"]["domains"] = [f"{DOMAIN}:80"]
+        stack["services"]["db"]["volumes"] = ["data:/data"]
+        self._file.write_text(json.dumps(stack))
+        self.run(host, "stack", "deploy", str(self._file), NAME, "--wait", program=program)
+
+    def wait_until_serving(self, release: str) -> None:
+        """Wait until the port and the domain of every host serve this release, whose replicas all find the order."""
+        hosts = self._cluster.hosts
+        until(lambda: ask_replicas(hosts, "localhost") == [release] * 3, PATIENCE_S)
+        until(lambda: ask_replicas(hosts, "db") == ["teapot"] * 3, PATIENCE_S)
+        until(lambda: all(read_port(host) == release for host in hosts), PATIENCE_S)
+        until(lambda: all(request(host.address, DOMAIN) == ("200", f"{release}\n") for host in hosts), PATIENCE_S)
+
+    def describe(self, host: Host) -> dict[str, Any]:
+        """Return what this host knows of nodes, services and the places of volumes."""
+
+        def list_fields(kind: str, *fields: str) -> list[list[Any]]:
+            return [[one[field] for field in fields] for one in self._cluster.ask(host, "GET", kind)["results"]]
+
+        return {
+            "nodes": list_fields("nodes", "id", "address"),
+            "services": list_fields("services", "name", "replicas", "version"),
+            "volumes": list_fields("volumes", "name", "nodes"),
+        }
 
 
 class Clients:
@@ -84,54 +129,126 @@ def clients(hosts: list[Host]) -> Iterator[Clients]:
             thread.join()
 
 
+def read_port(host: Host) -> str | None:
+    with suppress(OSError), urllib.request.urlopen(f"http://{host.address}:{PORT}", timeout=10) as page:
+        return page.read().decode().strip()
+    return None
+
+
 def replicas(host: Host, service: str = "") -> list[str]:
     label = f"raftyard.service={NAME}_{service}" if service else f"raftyard.stack={NAME}"
     return sorted(host.docker("ps", "--quiet", "--filter", f"label={label}").split())
 
 
-def reaches_db(host: Host) -> bool:
-    """Whether all replicas of `web` on this host do."""
-    command = ["docker", "--host", host.engine_url, "exec"]
-    get = ["wget", "-q", "-T", "5", "-O", "-", "http://db"]
-    return all(
-        subprocess.run([*command, id, *get], capture_output=True, check=False).returncode == 0
-        for id in replicas(host, "web")
-    )
+def list_starts(hosts: list[Host], service: str = "") -> set[str]:
+    """List the running containers with the times of their starts, which a restart would change."""
+    columns = "{{.Id}} {{.State.StartedAt}}"
+    return {host.docker("inspect", "--format", columns, id) for host in hosts for id in replicas(host, service)}
 
 
-def set_availability(cluster: HostCluster, wish: str) -> None:
-    """Of all nodes. While they are paused, the replicas of a host that restarts are not replaced."""
-    first = cluster.hosts[0]
-    for node in cluster.ask(first, "GET", "nodes")["results"]:
-        cluster.ask(first, "PATCH", f"nodes/{node['id']}", {"availability": wish})
+def ask_replicas(hosts: list[Host], name: str) -> list[str | None]:
+    """Return the page that each replica of `web` gets from this name, or None for those that get none."""
+    get, pages = ["wget", "-q", "-T", "5", "-O", "-", f"http://{name}"], []
+    for host in hosts:
+        for id in replicas(host, "web"):
+            command = ["docker", "--host", host.engine_url, "exec", id, *get]
+            ran = subprocess.run(command, capture_output=True, text=True, check=False)
+            pages.append(None if ran.returncode else ran.stdout.strip())
+    return pages
 
 
-def test_an_upgrade_restarts_no_replica_and_loses_no_request(new_hosts: list[Host], released: str) -> None:
-    hosts = new_hosts
-    # That version ignores PUBLISH_HOST, so the upgrade would also move the ports to other addresses.
-    cluster = HostCluster(hosts, program=released, PUBLISH_HOST="")
-    cluster.ask(hosts[0], "PUT", f"stacks/{NAME}", STACK)
-    until(lambda: sum(len(replicas(host)) for host in hosts) == 4, PATIENCE_S)
-    before = [replicas(host) for host in hosts]
+def find_leader(cluster: SharedCluster) -> Host:
+    address = until(lambda: cluster.ask(cluster.hosts[0], "GET", "stats")["leader"], PATIENCE_S)
+    return next(host for host in cluster.hosts if address.startswith(f"{host.address}:"))
+
+
+def test_an_upgrade_with_a_deployment_and_a_rollback_restarts_no_replica_and_loses_no_request(
+    new_hosts: list[Host], tmp_path: Path
+) -> None:
+    hosts, released = new_hosts, released_command(PREVIOUS_RELEASE, tmp_path)
+    cluster = SharedCluster(hosts, program=released)
+    site = Site(cluster, tmp_path)
+    database = list_starts(hosts, "db")
+    leader = find_leader(cluster)
+    first, second = (host for host in hosts if host is not leader)
+
+    def restart(host: Host, release: str, program: str | None = None) -> None:
+        before = list_starts(hosts)
+        cluster.upgrade(host, program)
+        site.wait_until_serving(release)
+        assert list_starts(hosts) == before
+
     with clients(hosts) as told:
-        until(lambda: len(told.answers) == len(hosts), PATIENCE_S)
-        told.errors.clear()  # The port has opened on one host after the other.
-        set_availability(cluster, "pause")
-        cluster.program = None
-        for host in hosts:
-            cluster.stop(host)
-            cluster.serve(host, "serve")
-            until(lambda host=host: cluster.is_complete(host), PATIENCE_S)
-        assert told.errors == []
-        answered = dict(told.answers)
-        until(lambda: all(told.answers[one] > count + 100 for one, count in answered.items()), PATIENCE_S)
-        assert [replicas(host) for host in hosts] == before
-        set_availability(cluster, "active")
+        # A new command and a new server pass a deployment to an old leader.
+        restart(first, "first")
+        assert find_leader(cluster) is leader
+        site.deploy("second", first)
+        site.wait_until_serving("second")
 
-        assert not all(reaches_db(host) for host in hosts)
+        # An old command and an old server pass a rollback to a new leader.
+        restart(second, "second")
+        while find_leader(cluster) is leader:
+            restart(leader, "second", released)
+        site.run(leader, "stack", "rollback", NAME, "--wait", program=released)
+        site.wait_until_serving("first")
+
+        restart(leader, "first")
+        site.deploy("third", leader)
+        site.wait_until_serving("third")
+    assert told.errors == [] and len(told.answers) == len(hosts)
+    assert list_starts(hosts, "db") == database
+    cluster.wait_until_well()
+
+
+@pytest.mark.parametrize("with_reboot", [False, True], ids=["running", "rebooted"])
+def test_stopped_hosts_of_0_6_start_with_everything_and_accept_a_deployment(
+    new_hosts: list[Host], tmp_path: Path, with_reboot: bool
+) -> None:
+    hosts, released = new_hosts, released_command(VERSION_0_6, tmp_path)
+    cluster = SharedCluster(hosts, program=released)
+    site = Site(cluster, tmp_path)
+    site.deploy("second", hosts[0], released)
+    site.wait_until_serving("second")
+    token = site.run(hosts[0], "token", "create", "viewer", "--read", program=released).strip()
+    known, starts, connectors = site.describe(hosts[0]), list_starts(hosts), list_helpers(hosts, "connector")
+    assert len(starts) == 4 and len(connectors) == 3 and known["volumes"] and list_programs_of(released)
+
+    cluster.upgrade_all_at_once(with_reboot=with_reboot)
+
+    until(lambda: not list_programs_of(released), PATIENCE_S)
+    until(lambda: not connectors & list_helpers(hosts, "connector"), PATIENCE_S)
+    site.wait_until_serving("second")
+    cluster.wait_until_well()
+    assert with_reboot or list_starts(hosts) == starts
+    for host in hosts:
+        assert site.describe(host) == known
+        assert NAME in site.run(host, "stack", "list", token=token)
+
+    site.run(hosts[1], "stack", "rollback", NAME, "--wait")
+    site.wait_until_serving("first")
+    site.deploy("third", hosts[2])
+    site.wait_until_serving("third")
+
+
+def test_replicas_from_before_shared_networks_keep_running_and_join_them_at_a_restart(
+    new_hosts: list[Host], tmp_path: Path
+) -> None:
+    hosts, released = new_hosts, released_command(WITHOUT_SHARED_NETWORKS, tmp_path)
+    # That version ignores PUBLISH_HOST, so the upgrade would also move the ports to other addresses.
+    cluster = SharedCluster(hosts, program=released, PUBLISH_HOST="")
+    cluster.ask(hosts[0], "PUT", f"stacks/{NAME}", describe_stack("first"))
+    until(lambda: len(list_starts(hosts)) == 4 and all(map(read_port, hosts)), PATIENCE_S)
+    before = list_starts(hosts)
+
+    cluster.upgrade_all_at_once()
+
+    until(lambda: not list_programs_of(released), PATIENCE_S)
+    until(lambda: all(map(read_port, hosts)), PATIENCE_S)
+    assert list_starts(hosts) == before
+    assert None in ask_replicas(hosts, "db")
+    with clients(hosts) as told:
         for service in ("db", "web"):
             cluster.ask(hosts[0], "POST", f"services/{NAME}_{service}/restart", {})
-        until(lambda: all(reaches_db(host) for host in hosts), PATIENCE_S)
-        old = {id for ids in before for id in ids}
-        until(lambda: not old & {id for host in hosts for id in replicas(host)}, PATIENCE_S)
-        assert told.errors == []
+        until(lambda: ask_replicas(hosts, "db") == ["nothing"] * 3, PATIENCE_S)
+        until(lambda: not before & list_starts(hosts), PATIENCE_S)
+    assert told.errors == []

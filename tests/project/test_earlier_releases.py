@@ -1,6 +1,7 @@
 """Earlier releases still run from the Git history, so that the tests of upgrades can start from them."""
 
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -20,6 +21,13 @@ COMMITS = [commit for commit in re.findall(r"`([0-9a-f]{8})`", "\n".join(RELEASE
 
 def test_rolling_upgrades_begin_with_the_newest_release_of_the_changelog():
     assert COMMITS[0] == PREVIOUS_RELEASE
+
+
+@pytest.mark.release("long-tests")
+def test_a_release_has_its_own_code_and_version_even_in_this_clone(tmp_path):
+    command = released_command("bc26800f", tmp_path)
+    assert " 0.6.0" in subprocess.check_output([command, "--version"], cwd=ROOT, text=True)
+    assert "--rollback-on-failure" not in subprocess.check_output([command, "up", "--help"], cwd=ROOT, text=True)
 
 
 @pytest.mark.release("long-tests")

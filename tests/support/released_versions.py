@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
+from configparser import ConfigParser
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,8 @@ from yard_process import ROOT
 from benchmarks import UsageError
 from benchmarks._earlier_packages import find_earlier_packages
 
+PREVIOUS_RELEASE = "f1083165"
+"""Rolling upgrades begin with it, because this version speaks to no earlier release. `.ci/debian-system` reads it."""
 PACKAGES = ("actors", "api", "cli")
 
 
@@ -29,6 +32,7 @@ def released_command(commit: str, folder: Path) -> str:
         earlier_packages = find_earlier_packages(source)
     except UsageError as error:
         pytest.skip(str(error))
+    _write_metadata(source)
     return _write_command(source, *earlier_packages)
 
 
@@ -41,13 +45,25 @@ def changed_command(file: str, folder: Path) -> str:
     return _write_command(source)
 
 
+def _write_metadata(source: Path) -> None:
+    """Let the release find its own version. Otherwise, it would claim to have the installed one."""
+    setup = ConfigParser()
+    setup.read(source / "setup.cfg", encoding="utf-8")
+    version = setup["metadata"]["version"]
+    folder = source / f"raftyard-{version}.dist-info"
+    folder.mkdir()
+    (folder / "METADATA").write_text(f"Metadata-Version: 2.1\nName: raftyard\nVersion: {version}\n")
+
+
 def _write_command(source: Path, *package_folders: Path) -> str:
     for name in PACKAGES:
         (source / "raftyard" / name).symlink_to(source / name)
     command = source.with_name("raftyard")
-    start = "from raftyard.cli import main; main()"
+    # Up to 0.9.0, helper containers lack a Python whose folder is reached through a link.
+    start = "import os, sys; sys.base_prefix = os.path.realpath(sys.base_prefix); from raftyard.cli import main; main()"
     path = f"$PATH:{Path(sys.executable).parent}"  # It has Docker Compose.
     imports = os.pathsep.join(map(str, (source, *package_folders)))
-    command.write_text(f'#!/bin/sh\nPATH={path} PYTHONPATH={imports} exec {sys.executable} -c "{start}" "$@"\n')
+    python = f"{sys.executable} -P"  # The working directory may be this clone.
+    command.write_text(f'#!/bin/sh\nPATH={path} PYTHONPATH={imports} exec {python} -c "{start}" "$@"\n')
     command.chmod(0o755)
     return str(command)

@@ -64,7 +64,7 @@ class Shop:
 
     def raftyard(self, *words: str) -> None:
         api = {"RAFTYARD_API": f"http://{self.cluster.hosts[0].address}:8000", "TOKEN": "benchmark"}
-        printed(os.environ | api | self.variables, *words)
+        printed(os.environ | api | self.variables, *words, program=self.cluster.program)
 
     def deploy(self, *options: str) -> None:
         self.raftyard("stack", "deploy", str(self.folder / "compose.yaml"), "shop", *options)
