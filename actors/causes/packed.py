@@ -1,5 +1,5 @@
-"""Encodes causes as tagged values. An encoded cause is sent in an optional field beside its text, which older versions
-show instead.
+"""Encodes causes as tagged values. An encoded cause is sent in an optional field beside its text, which is shown
+if the kind is unknown.
 
 The names of a kind and of its fields are the format: a released kind keeps them, and only gains fields with defaults.
 """
@@ -26,8 +26,8 @@ def pack_cause(cause: Cause) -> bytes:
 
 
 def unpack_cause(packed: bytes, text: str) -> Cause:
-    """Decode a packed cause. Read its text instead if an older version has dropped the value, or a newer version has
-    written a kind that is unknown here."""
+    """Decode a packed cause. Read its text instead if stored data lacks the value, or a newer version has written
+    a kind that is unknown here."""
     if not packed or len(packed) > MAX_PACKED_BYTES:
         return decode_any(text)
     try:

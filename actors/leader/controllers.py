@@ -44,7 +44,7 @@ class Controllers:
         self.overriding: defaultdict[object, list[Controller]] = defaultdict(list)
         """The controllers that override each method of `Controller`. Calling all of them would slow every round."""
         images = ImagePreparation()
-        self.add(ClusterSetup(term))
+        self.setup = self.add(ClusterSetup(term))
         self.add(Replacements(term))
         self.heartbeats = self.add(Heartbeats(term))
         self.nodes = self.add(NodeMonitor(term, self.heartbeats))

@@ -7,6 +7,8 @@ besides the state ends with the term, and the next leader determines it again.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ..messages import Report
 from ..raft import sessions
 from ..raft.events import Accepted, Propose, Refused
@@ -68,6 +70,7 @@ class ControlLoop:
     def reconcile(self) -> None:
         """Run a round. It proposes nothing while the last proposal is in progress."""
         if not self.term.is_caught_up:
+            self._set_up()
             return
         for controller in self._overriding[Controller.begin_round]:
             controller.begin_round()
@@ -77,6 +80,14 @@ class ControlLoop:
             self._propose_commands(due)
         for controller in self._overriding[Controller.end_round]:
             controller.end_round()
+
+    def _set_up(self) -> None:
+        """Put rules into effect for a new cluster, or for the data of an older version. No other controller knows
+        older rules, so none may run before that."""
+        if self._proposal_index is not None and self._leader.applied >= self._proposal_index:
+            self._end_proposal(is_applied=True)
+        if self.term.has_applied_log and not self._proposal:
+            self._propose_commands(self.controllers.setup.due_commands())
 
     def _collect_commands(self) -> list[commands.Command]:
         """Ask the controllers for their commands, in order, and advance the cluster clock before those."""
@@ -100,7 +111,7 @@ class ControlLoop:
         """Whether a proposal of this loop is in progress. Its result matters even if it changes nothing."""
         return self._proposal != 0
 
-    def _propose_commands(self, due: list[commands.Command]) -> None:
+    def _propose_commands(self, due: Sequence[commands.Command]) -> None:
         """Propose the commands that all hosts understand."""
         allowed = [command for command in due if commands.rules_for(command) <= self._leader.state.rules]
         if allowed:

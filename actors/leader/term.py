@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..state.values.commands import OLDEST_RULES
 from ..units import NS_PER_MS, NS_PER_S
 from .leading_node import LeadingNode
 from .sent_assignments import SentAssignments
@@ -26,9 +27,14 @@ class Term:
         """The last action, reason and time for each subject."""
 
     @property
-    def is_caught_up(self) -> bool:
+    def has_applied_log(self) -> bool:
         """Whether the leader has applied its own first entry, and therefore everything that was committed before."""
         return self.leader.applied >= self.first_index
+
+    @property
+    def is_caught_up(self) -> bool:
+        """Whether the leader can act on its state, which also needs rules that this version works with."""
+        return self.leader.applied >= self.first_index and self.leader.state.rules >= OLDEST_RULES
 
     def clock_ms(self) -> int:
         """Read the cluster clock: the latest time in the log, plus the time since this leader started."""

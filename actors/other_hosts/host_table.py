@@ -67,6 +67,8 @@ class HostTable:
         self.new_secret: Callable[[], str] = str
         self.problems: Callable[[], Mapping[str, str]] = dict
         """Hosts that are not connected, with the reason."""
+        self.incompatible: Mapping[str, str] = {}
+        """The hosts whose connections were refused for their version, with the reason. Written by the transport."""
         self.knock: Callable[[str], Knock] = lambda _: "silent"
         """Tries a connection to a host, and blocks meanwhile."""
         self.elsewhere: dict[str, tuple[NodeSpec, ...]] = {}

@@ -26,7 +26,7 @@ class Activity(TypedDict):
     nodes: int
     closed: list[str]
     is_simulated: NotRequired[bool]
-    """Whether all replicas are simulated. Older leaders do not say it."""
+    """Whether all replicas are simulated."""
     spreading: NotRequired[list[str]]
     """The services that are moving a replica to a host with fewer of their replicas."""
     recovering: NotRequired[list[str]]

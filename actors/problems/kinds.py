@@ -80,12 +80,6 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard host list",
         about="{stack}",
     ),
-    "old-version": Kind(
-        severity="warning",
-        sentence="The leader cannot report problems, because its host has an older version of Raftyard.",
-        reason="Upgrade all hosts.",
-        command="raftyard host list",
-    ),
     "engine-away": Kind(
         severity="error",
         sentence="{engine} does not respond.",

@@ -19,7 +19,7 @@ REMEMBERED_S = 3_600.0
 """The longest time for which a problem may have to be absent before it counts as over."""
 GAP_S = 25.0
 """A problem that is missing for less than this has not ended: an engine may have answered late."""
-_HIDES_OTHERS = ("no-leader", "old-version", "cannot-load")
+_HIDES_OTHERS = ("no-leader", "cannot-load")
 """With these problems, nothing is known about the others of a cluster."""
 _UNTOLD = ("plain-http", "receiver-away")
 """The kinds of problems that cause no notification. The first only concerns the server that was asked, and the second

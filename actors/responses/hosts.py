@@ -25,9 +25,9 @@ class HostView(TypedDict):
     is_here: bool
     """Whether it sent this response."""
     problem: str
-    """Whether another process with the data of this host runs. Usually empty."""
+    """Usually empty. It says if the host is refused for its version, or if another process runs with its data."""
     announces_restarts: bool
-    """Whether the others wait for its replicas while its server restarts. Not while any host has an older version."""
+    """Whether the others wait for its replicas while its server restarts. Always true."""
 
 
 class HostList(TypedDict):

@@ -80,7 +80,7 @@ class DataView(TypedDict):
     source: str
     """Empty for anonymous volumes."""
     target: str
-    """Empty if a host with an older version has not reported it."""
+    """Empty if no host has reported it."""
 
 
 class ImageCheck(TypedDict):

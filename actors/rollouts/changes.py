@@ -137,9 +137,7 @@ def make_drain_body(max_parallel: int, deadline_s: float | None, move_volumes: b
     """Build the request body that drains a node."""
     body: dict[str, Any] = {"availability": "drain"}
     if max_parallel or deadline_s is not None or move_volumes:
-        body["drain"] = {"max_parallel": max_parallel, "deadline_s": deadline_s}
-    if move_volumes:  # Older servers do not know this key.
-        body["drain"]["move_volumes"] = True
+        body["drain"] = {"max_parallel": max_parallel, "deadline_s": deadline_s, "move_volumes": move_volumes}
     return body
 
 

@@ -69,6 +69,7 @@ class HostProcess:
         self.table.command = self.command
         self.table.new_secret = new_secret
         self.table.problems = self._transport.problems
+        self.table.incompatible = self._transport.incompatible
         self.table.knock = lambda host: knock_at_host(self.table, host)
         system.elsewhere = (*system.elsewhere, self._transport.send)
 

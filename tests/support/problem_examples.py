@@ -341,7 +341,6 @@ EXAMPLES = {
         "cannot-load", failed="big", problem="log.db is damaged"
     ),
     "Other machines may use this server without encryption.": problem("plain-http"),
-    "The leader cannot report problems, because its host has an older version of Raftyard.": problem("old-version"),
     "The container engine does not respond.": engine(away="connection refused"),
     "The disk of /var/lib/docker is nearly full: 900 MiB of 80.0 GiB are free.": engine(
         disks=[

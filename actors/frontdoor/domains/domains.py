@@ -164,8 +164,7 @@ class Domains(Part):
 
 
 def _lacks_guards(report: DomainReport | None, facts: RolloutFacts) -> bool:
-    enforced = None if report is None else report.get("guards")  # Earlier versions do not say.
-    return enforced is not None and enforced.get(facts["service"]["name"]) != facts.get("guards")
+    return report is not None and report["guards"].get(facts["service"]["name"]) != facts.get("guards")
 
 
 def _list_unopened(reports: list[DomainReport], facts: RolloutFacts, *, has_silent: bool) -> list[str]:

@@ -232,4 +232,4 @@ def _key_of(host: str) -> int:
 
 
 def _describe_silence(host: str) -> str:
-    return f"{host} does not respond, or has a version before 0.7.0, so its requests are missing"
+    return f"{host} does not respond, so its requests are missing"

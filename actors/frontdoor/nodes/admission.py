@@ -14,6 +14,7 @@ from msgspec.structs import asdict, replace
 from ...errors import Conflict, RaftyardError, Unavailable
 from ...messages import HOST, NOBODY, Author, HostMoved, LeaderView, Message, NodeSpec, cluster_actor
 from ...other_hosts.host_table import HostsAgreed
+from ...other_hosts.versions import describe_too_old, is_too_old
 from ...requests import DescribeHosts, DescribeJoining, RemoveHost, RemoveNodeRequest, UpdateNodeRequest
 from ...responses import HostList, JoinCommand
 from ...state.nodes.hosts import HostRecord
@@ -124,8 +125,15 @@ class Admission(Part):
         if same:
             return f"has the address of host {same[0]}; start the one that is not there, with an address of its own"
         if not places:
-            return ""
+            return self._describe_refusal(host)
         return f"runs twice, with copied data: {' and '.join(places)}; stop the copy, and let it join as a new host"
+
+    def _describe_refusal(self, host: HostRecord) -> str:
+        """Say why a host is refused for its version. The log's record counts until the host has reported another."""
+        if problem := self._table.incompatible.get(host.id):
+            return f"is refused for its {problem}"
+        is_upgraded = host.id == self._table.me or any(known.id == host.id for known in self._moved)
+        return describe_too_old(host.version) if is_too_old(host.version) and not is_upgraded else ""
 
     @handles(HostCopied)
     def copied(self, copy: HostCopied) -> None:

@@ -15,7 +15,6 @@ from ...rollouts.visitors import LeavingVisitors, Visitors
 from ...system import Promise
 from ..base.addresses import resolve
 from ..base.part import Part, PartContext, handles, kept
-from ..base.refusals import check_has_verdicts
 from ..dns.part import Dns
 from .neighbours import Neighbours
 
@@ -37,7 +36,6 @@ class Drains(Part):
 
     @handles(DescribeDrains)
     def describe(self, request: DescribeDrains) -> Promise[DrainView]:
-        check_has_verdicts(self._door.view, self._claims)
         asked = self._questions.ask_leader(DRAINS(names=tuple(map(self._resolve_node, request.nodes))))
         return asked.then(lambda facts: self._read_dns().then(partial(self._judge, facts)))
 

@@ -71,19 +71,13 @@ class MajorityChecks(Part):
         has_no_vote = self._directory.hosts.is_worker and self._directory.spec.parent is None
         if not nodes or has_no_vote:
             return kept(None)
-        promise: Promise[None] = self._door.context.promise()
 
-        def answered(settled: Promise[Objection | None]) -> None:
-            if isinstance(settled.error, NoLeader):
-                promise.fail(settled.error)
-            elif settled.value is not None:
-                promise.fail(self._explain(nodes, settled.value["absent"]))
-            else:  # An older leader does not know the question. Lost hosts must be removable during an upgrade.
-                promise.keep(None)
+        def check(objection: Objection | None) -> None:
+            if objection is not None:
+                raise self._explain(nodes, objection["absent"])
 
         question, patience_s = OBJECTION(names=tuple(nodes)), self._roll_call_s + TRAVEL_S
-        self._questions.ask_any_leader(question, patience_s, within_s=self._roll_call_s).on_settled(answered)
-        return promise
+        return self._questions.ask_any_leader(question, patience_s, within_s=self._roll_call_s).then(check)
 
     def _ask_others(self, nodes: Nodes, moving: Collection[str]) -> Promise[None]:
         context = self._door.context

@@ -114,7 +114,7 @@ class ReplicaDetails(Part):
             reports = [
                 health | self._host_of(engine) | {"leftovers": self._select_leftovers(health)}
                 for engine, answer in answers.items()
-                for health in answer.value.get("health", ())  # Older versions do not report any.
+                for health in answer.value.get("health", ())
             ]
             projects = sorted({stray["stack"] for report in reports for stray in report.get("strays", ())})
             found = self._list_services_like_compose(projects).then(partial(engine_problems, reports))
@@ -207,7 +207,7 @@ class ReplicaDetails(Part):
         return self._describe(VOLUMES_S, listeners_of=services).then(read)
 
     def machines(self) -> Promise[dict[str, Any]]:
-        """Measure what the hosts use, by ID. Hosts that answer late, or have an older version, are omitted."""
+        """Measure what the hosts use, by ID. Hosts that answer late are omitted."""
 
         def read(answers: Answers) -> dict[str, Any]:
             me = self._directory.hosts.me

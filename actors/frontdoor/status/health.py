@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
-from ...errors import Conflict
 from ...leader import VOTERS
 from ...leader.answers.health import HEALTH
 from ...leader.answers.notifying import SECRETS
@@ -171,8 +170,6 @@ class Health(Part):
             value: Any = answer.value
             findings = [*self._claims_problems(), *value["problems"]], value["activity"], value["count"]
             return _with_more(findings, self._without_nodes.list_problems())
-        if isinstance(answer.error, Conflict):
-            return [problem("old-version")], None, 1
         stacks = self._directory.hosts.fenced if self._door.id == "0" else ()
         fenced = [problem("fence-closed", stack=stack) for stack in stacks]
         if not (fenced or self._claims.all()) and self._door.context.now() - self._started_s < FIRST_LEADER_S:

@@ -92,7 +92,7 @@ class Overview(Part):
                 "votes": votes,
                 "stats": stats,
             }
-            if known is not None and name in known.get("unwell", ()):  # Older hosts do not say it.
+            if known is not None and name in known["unwell"]:
                 shown["health"] = known["unwell"][name]
             nodes.append({"id": name, **self._directory.machine_of_node(spec), **shown})
         leader = self._claims.leader

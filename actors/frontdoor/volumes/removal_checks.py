@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ...errors import Conflict, Unavailable
+from ...errors import Conflict
 from ...leader.answers.volumes import LAST_STANDBYS, LOSSES
 from ...messages import AskLosses, NodeAnswer, cluster_actor
 from ...system import Promise
@@ -75,16 +75,7 @@ class RemovalChecks(Part):
     def _lost_with(self, nodes: Collection[str], name: str | None = None) -> Promise[list[str] | None]:
         """The volumes whose newest data could leave with these nodes, or with the name `LAST_STANDBYS` the databases
         that would stop. None if no replica is real."""
-        promise = self._door.context.promise()
-
-        def listed(settled: Promise) -> None:
-            if isinstance(settled.error, Unavailable):
-                promise.fail(settled.error)
-            else:  # Older leaders do not know volumes.
-                promise.keep(settled.value)
-
-        self._questions.ask_leader(LOSSES(name=name, names=tuple(nodes))).on_settled(listed)
-        return promise
+        return self._questions.ask_leader(LOSSES(name=name, names=tuple(nodes)))
 
 
 def _refuse(lost: list[str] | None, where: str) -> None:

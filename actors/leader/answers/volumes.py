@@ -13,7 +13,7 @@ from .kinds import QuestionKind, Source, select_page
 from .standbys import database_condition, database_conditions
 
 LAST_STANDBYS = "last-standbys"
-"""With this `name`, `LOSSES` lists the databases that would stop, instead of volumes. Older leaders ignore it."""
+"""With this `name`, `LOSSES` lists the databases that would stop, instead of volumes."""
 
 
 def _list_volumes(source: Source, question: Question) -> responses.VolumeList:

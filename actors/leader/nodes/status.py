@@ -74,7 +74,7 @@ class NodeFacts(NamedTuple):
     faulty_parts: tuple[str, ...] | None = ()
     """The parts of its host that have a condition. None until a new leader can know them."""
     has_alternative: bool = False
-    """Whether another host with a working engine accepts replicas, and all hosts know about health."""
+    """Whether another host with a working engine accepts replicas."""
     stranded_ms: int | None = None
     """For how long none of its replicas has answered while its engine is silent. None if one does, or it has none."""
 

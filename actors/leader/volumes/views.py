@@ -69,7 +69,7 @@ def volume_view(
     is_missing = name in volumes.without_data
     for engine in (*[engine for engine in volumes.copies(name) if not (is_missing and engine in used)], *old):
         names = [node.name for node in table.with_engine(engine)]
-        # Released clients fail on any further value.
+        # Clients of 0.9.0 fail on any further value.
         data: Literal["current", "other", "undecided", "old"] = "current" if engine in used else "other"
         if engine in old:
             data = "old"

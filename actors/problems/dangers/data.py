@@ -110,7 +110,7 @@ class DataComparison:
                 continue
             if target in old.volume_paths:
                 yield self._describe_start(target, "its anonymous volume", new)
-            elif not old.volume_paths:  # Hosts with older versions do not report them.
+            elif not old.volume_paths:  # No host has reported them yet.
                 hides = f"if its image declares a volume there, {self._describe_mount(new)} hides that data"
                 yield old.danger("starts-empty", f"{old.name} may start empty at {new.target}: {hides}.")
 

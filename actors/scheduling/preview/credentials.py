@@ -1,35 +1,15 @@
-"""Keeps plans from revealing stored credentials, or from confirming a guess."""
+"""Keeps plans from confirming a guess of a stored credential."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from msgspec.structs import replace
 
-from ...state.services.commands import check_stays_hidden
 from ...state.specs.credentials import HIDDEN, replaced
 from ...state.specs.service import ServiceSpec
 from ...state.specs.texts import with_texts
-from ...state.values.records import Outcome, Refused, ServiceRecord
 from .plan_requests import PlanRequest, ServicePlanRequest, StackPlanRequest
 
 _NOT_COMPARED = "credentials", "credentials count as changed: this token may not compare them with the stored ones"
-
-
-def exposure_by(plan_request: PlanRequest, stored: Mapping[str, ServiceRecord]) -> Outcome | None:
-    """Return a refusal if the plan would reveal a stored credential. This check is needed because older rules do not
-    refuse the change itself."""
-    specs: tuple[tuple[str, ServiceSpec], ...] = ()
-    if isinstance(plan_request, ServicePlanRequest):
-        specs = ((plan_request.name, plan_request.spec),)
-    elif isinstance(plan_request, StackPlanRequest):
-        specs = plan_request.services
-    try:
-        for name, spec in specs:
-            check_stays_hidden(name, spec, stored[name].spec if name in stored else None)
-    except Refused as refusal:
-        return refusal.outcome
-    return None
 
 
 def with_other_credentials(plan_request: PlanRequest, mark: str) -> PlanRequest:

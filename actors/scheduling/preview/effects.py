@@ -17,7 +17,6 @@ from ...state.specs.service import LOADS, TEMPLATE, ServiceSpec, is_same_templat
 from ...state.values.records import Outcome, ServiceRecord
 from ..placement.measured_usage import Measured
 from .copies import HANDOVER, TAKEOVER, Heirs, hand_over_pools, take_over_pools
-from .credentials import exposure_by
 from .forecast import Forecast, ForecastStep, Tally
 from .plan_requests import (
     CallPlanRequest,
@@ -114,8 +113,6 @@ def plan_slices(
     fault = copy.fault_of_call(plan_request.services) if isinstance(plan_request, CallPlanRequest) else ""
     if fault:
         return Planned(made_at=made_at, refusal=Outcome(ok=False, code="failed", reason=fault))
-    if refusal := exposure_by(plan_request, before):
-        return Planned(made_at=made_at, refusal=refusal)
     for command in commands_of(plan_request, term):
         outcome = forecast.do(command)
         if not outcome.ok:

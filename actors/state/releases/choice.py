@@ -20,7 +20,6 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ..rules import Rules
 from ..services.commands import check_version
 from ..services.served import has_way_back
 from ..services.stacks import check_stack_version
@@ -71,8 +70,6 @@ class RollbackRequest(NamedTuple):
 def choose_rollback(tables: ClusterTables, request: RollbackRequest) -> Rollback:
     """Decide what a rollback does, without changing anything. Raises Refused if it has nowhere to go."""
     rollback = _choose_target(tables, request)
-    if tables.rules < Rules.ROLLBACKS_KEEP_STOPS:
-        return rollback
     stopped = list_kept_stops(tables, {definition.name: definition.spec for definition in rollback.command.services})
     return rollback._replace(command=replace(rollback.command, stays_stopped=stopped, kind=request.kind))
 

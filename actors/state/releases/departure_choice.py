@@ -23,7 +23,6 @@ from msgspec.structs import replace
 from ...causes.kinds import NotStarted
 from ...causes.stored import decode
 from ..admission.gate import is_only_held_by_leavers
-from ..rules import Rules
 from ..services.outcomes import CRASHES
 from ..services.running_jobs import find_running_user, list_leaving_jobs, select_runs
 from ..services.starts.first_starts import is_database_starting
@@ -110,7 +109,7 @@ def _was_kept_as_listener(service: Service) -> bool:
 def _choose_leaver(tables: ClusterTables, service: Service, obstacles: tuple[Obstacle, ...]) -> Leaver:
     """Let a server stay in the way of its successors for as long as a running job may be using it."""
     is_staying = service.departure is not None and bool(service.departure.stays_for)
-    if tables.rules < Rules.VERSIONS_ARE_ADMITTED or not (is_staying or find_running_user(tables, service)):
+    if not (is_staying or find_running_user(tables, service)):
         return Leaver(name=service.name, obstacles=obstacles)
     successors = tuple(dict.fromkeys([obstacle.successor for obstacle in obstacles]))
     return Leaver(name=service.name, obstacles=obstacles, stays_for=successors)
@@ -121,8 +120,6 @@ def _keep_worker(
 ) -> Leaver | None:
     """Keep a worker while an added service, which may be its successor, waits for a job. That is impossible if anything
     else needs its resources, such as the job."""
-    if tables.rules < Rules.VERSIONS_ARE_ADMITTED:
-        return None
     added = [name for name, spec in specs.items() if not spec.is_job and _is_added(tables.services.find(name))]
     waiting = tuple([name for name in added if specs[name].replicas and _needs_job(name, specs)])
     if not waiting or any(obstacle.successor not in waiting for obstacle in obstacles):

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from state_rules import new_state
 
 from raftyard.actors import errors
 from raftyard.actors.frontdoor.access.tokens import TokenTable, digest_of
@@ -80,7 +81,7 @@ def test_a_token_is_only_shown_once_and_its_hash_never(yard: TokenCluster) -> No
 
 
 def test_a_snapshot_contains_the_tokens() -> None:
-    state, other = ClusterState(), ClusterState()
+    state, other = new_state(), ClusterState()
     state.apply(1, 1, commands.CreateToken(name="ci", digest="ab", rights=("read",), valid_ms=5, at_ms=7))
     other.restore(state.snapshot())
     assert other.access.tokens() == state.access.tokens()

@@ -134,13 +134,6 @@ def test_hosts_that_are_down_get_nodes_if_the_cluster_can_start_without_them() -
         deploy(hosts, "b", "web")
 
 
-def test_all_nodes_are_on_one_host_until_all_hosts_support_more() -> None:
-    with ClusterHosts(rules=1) as hosts:
-        hosts.until(lambda: len(hosts.voters("a")) == 3)
-        create(hosts, "c", NODE, NODE, NODE)
-        assert places(hosts, "a") == {"c": ["node_0", "node_1", "node_2"]}
-
-
 def test_a_host_can_be_removed_that_has_nodes_of_further_clusters() -> None:
     with ClusterHosts() as hosts:
         hosts.until(lambda: len(hosts.voters("a")) == 3)

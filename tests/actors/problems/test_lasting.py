@@ -1,12 +1,12 @@
 """People are told of what lasts, and a few times of what comes and goes."""
 
 import pytest
+from state_rules import new_state
 
 from raftyard.actors.problems.kinds import problem
 from raftyard.actors.problems.lasting import LastingProblems, is_well
 from raftyard.actors.problems.told import told_problem
 from raftyard.actors.responses import HealthView, ProblemView
-from raftyard.actors.state import ClusterState
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.values import commands as c
 from raftyard.actors.state.values.notifications import Notifying, Receiver
@@ -29,9 +29,9 @@ class Watch:
 
     def __init__(self) -> None:
         self.now_s, self.index = 0, 3
-        self.state = ClusterState()
+        self.state = new_state()
         self.state.apply(1, 1, c.AddReceiver(name="ops", url="https://ops.test/"))
-        self.state.apply(2, 1, c.AddNode(name="node_0", host="localhost", port=None, capacity=1, rules=c.RULES))
+        self.state.apply(2, 1, c.AddNode(name="node_0", host="localhost", port=None, capacity=1))
         self.state.apply(3, 1, c.PutService(name="db", spec=ServiceSpec()))
         self.problems = LastingProblems(0)
         self.told: list[str] = []

@@ -24,13 +24,12 @@ from raftyard.actors.state.values.commands import Command
 RECORDED = Path(__file__).with_name("formats.txt")
 BREAKS = """
 Hosts with an older version could not read this, or would read something else. Restore it, and add a field with a
-default value at the end instead. If that is impossible, increase FORMAT in actors/transport/hello.py, and write the new
-format only once all hosts read it."""
+default value at the end instead. If that is impossible, add a new class, and only send it once all hosts know this
+release's rules."""
 NEEDS_RULES = """
 Older hosts would apply this differently. Name the change in actors/state/rules.py, with a number that has not been
 released.
-List this in NEWER with that name (a part of a spec in NEWER_IN_SPECS in actors/state/specs/service.py), so that it
-waits until all hosts know it."""
+List this in NEWER (actors/state/values/commands.py) with that name, so that it waits until all hosts know it."""
 ADDED = """
 Older versions ignore this. Record it with: python tests/actors/transport/test_formats.py"""
 

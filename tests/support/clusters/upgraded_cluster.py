@@ -48,10 +48,11 @@ class RecordedHost(msgspec.Struct, frozen=True):
 class UpgradedHosts(ClusterHosts):
     """The hosts of an archive, once they run this version and its rules are in effect.
 
-    Their data is in real files, so use `cut_off` instead of `kill`.
+    Their data is in real files, so use `cut_off` instead of `kill`. The host `lost` never starts.
     """
 
-    def __init__(self, archive_name: str, folder: Path) -> None:
+    def __init__(self, archive_name: str, folder: Path, lost: str = "") -> None:
+        self._lost = lost
         with tarfile.open(ARCHIVES / f"{archive_name}.tar.xz") as archive:
             archive.extractall(folder, filter="data")
         self._recorded = msgspec.json.decode((folder / "hosts.json").read_bytes(), type=dict[str, RecordedHost])
@@ -70,7 +71,8 @@ class UpgradedHosts(ClusterHosts):
 
     def join(self, name: str, by: str = "a", secret: str = "") -> None:
         """Only start a host, because it has joined before."""
-        self.start(name)
+        if name != self._lost:
+            self.start(name)
 
     def _is_upgraded(self, name: str) -> bool:
         node = self.node(name, f"node_{'abc'.index(name)}")

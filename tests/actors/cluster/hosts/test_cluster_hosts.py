@@ -316,13 +316,6 @@ def test_without_a_majority_of_disks_nobody_decides_anything() -> None:
         assert hosts.leader("c") is None
 
 
-def test_services_that_are_clusters_need_one_host_until_all_hosts_support_more() -> None:
-    with ClusterHosts(2, rules=2) as hosts:
-        whole(hosts, 2)
-        with pytest.raises(Conflict, match="only be a cluster while all nodes are on one host"):
-            hosts.ask("b", ChangeService(service="inner", body={"replicas": 3, "cluster": {}}))
-
-
 @pytest.mark.parametrize("seed", [1])
 def test_nothing_acknowledged_is_lost_or_done_twice_while_hosts_are_killed(seed: int) -> None:
     chance = random.Random(seed)

@@ -6,6 +6,7 @@ import msgspec
 import pytest
 from checked_yard import CheckedYard
 from cluster_hosts import ClusterHosts
+from state_rules import new_state
 
 from raftyard.actors.messages import Author
 from raftyard.actors.parsing.specs import read_spec
@@ -114,7 +115,7 @@ def test_the_history_can_be_read_without_a_leader_and_records_the_outage():
 
 def test_noise_does_not_displace_changes_and_a_snapshot_continues_alike():
     noise = tuple(HistoryEntry(kind="replica-exited", data=b"{}", at_ms=at_ms) for at_ms in range(1, 3_000))
-    spec, state, restored = read_spec({"image": "web"}), ClusterState(), ClusterState()
+    spec, state, restored = read_spec({"image": "web"}), new_state(), ClusterState()
     commands = [
         c.RecordHistory(),
         c.PutService(name="web", spec=spec),
