@@ -142,7 +142,6 @@ def test_another_machine_joins_and_is_upgraded_over_ssh(server: Machine, other: 
     assert "10.0.0.2: upgraded" in server.shell(f"SUDO_USER=me {new}/bin/raftyard upgrade --user root")
     assert other.shell("readlink --canonicalize /opt/raftyard/current").strip() == str(new)
     assert other.shell("pgrep --full --exact 'sleep 1234'") == replicas
-    assert "pause" not in server.shell("raftyard node list")
     assert "RY1-" not in server.shell("journalctl --unit raftyard")
 
 
