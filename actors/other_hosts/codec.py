@@ -48,8 +48,3 @@ FIRST_NAMES: dict[type, str] = {
 }
 HOST_CODEC = Codec(MESSAGES, FIRST_NAMES)
 encode, decode = HOST_CODEC.encode, HOST_CODEC.decode
-
-
-def sent_name(kind: type) -> str:
-    """Return the name that identifies a class in messages."""
-    return FIRST_NAMES.get(kind, kind.__name__)

@@ -33,6 +33,8 @@ def is_older_test(node: ast.AST) -> bool:
     match node:
         case ast.Attribute(value=ast.Name(id="Rules"), attr=name):
             return Rules[name] <= OLDEST_RULES
+        case ast.Attribute(attr="follows_older_order"):
+            return True
         case ast.Compare(left=left, comparators=others):
             sides = [left, *others]
             return any(map(is_rules, sides)) and any(isinstance(side, ast.Constant) for side in sides)
@@ -44,7 +46,7 @@ def is_older_test(node: ast.AST) -> bool:
 
 
 def find_older_tests(source: str) -> list[int]:
-    if "rules" not in source.lower():
+    if not re.search("[Rr]ules|older_order", source):
         return []
     return [node.lineno for node in ast.walk(ast.parse(source)) if is_older_test(node)]
 

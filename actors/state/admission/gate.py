@@ -21,7 +21,6 @@ from msgspec.structs import replace
 
 from ..services.running_jobs import runs_once
 from ..tables.cluster_tables import ClusterTables
-from ..tables.older_rules.holds import jobs_under_way
 from ..tables.pre_start import find_owner, steps_of, stops_for_steps
 from ..tables.services import Service
 from .needs import list_needs
@@ -31,8 +30,6 @@ from .waits import (
     IMAGE_CHECK,
     Met,
     Prerequisite,
-    await_condition,
-    find_admitted,
     is_admitted,
     take_first_stage,
 )
@@ -42,10 +39,8 @@ def waits_for(tables: ClusterTables, service: Service, met: Met | None = None) -
     """Yield what the wanted version of a service waits for. A job asks again before each attempt."""
     if service.awaits_backup:
         return iter([Prerequisite(BACKUPS, service.name if tables.releases.lacks_backup(service) else "")])
-    if service.follows_older_order and (jobs := jobs_under_way(service, tables.services)):
-        return (await_condition(tables, job, "completed") for job in jobs)  # Older hosts would start the old version.
     is_due = runs_once(service) and not (service.placed or service.done)
-    if is_admitted(tables, service) and not is_due:
+    if is_admitted(service) and not is_due:
         return iter(())
     needs = chain(list_awaited_runs(tables, service), list_needs(tables, service, {} if met is None else met))
     return take_first_stage(_list_own_holds(service), needs, _list_rivals(tables, service))
@@ -99,11 +94,11 @@ def _list_owner_replicas(tables: ClusterTables, owner: Service) -> Iterator[Prer
 
 def _gives_way(tables: ClusterTables, owner: Service) -> bool:
     """Check that a service waits for its steps. Otherwise, it could start a replica at any time."""
-    if not (owner.has_begun and owner.replicas and find_admitted(tables, owner)):
+    if not (owner.has_begun and owner.replicas and owner.admitted):
         return True
     if any(step.rerun == "begun" for step in steps_of(owner, tables.services)):
         return True
-    return not (is_admitted(tables, owner) or owner.has_paused_update)
+    return not (is_admitted(owner) or owner.has_paused_update)
 
 
 def is_in_way_of_step(tables: ClusterTables, service: Service) -> bool:
@@ -124,4 +119,4 @@ def is_only_held_by_leavers(tables: ClusterTables, service: Service) -> bool:
     earlier_stages = chain(
         _list_own_holds(service), list_awaited_runs(tables, service), list_needs(tables, service, {})
     )
-    return is_admitted(tables, service) or not (service.awaits_backup or any(earlier_stages))
+    return is_admitted(service) or not (service.awaits_backup or any(earlier_stages))

@@ -10,7 +10,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, depends_on
 from ..tables.tasks import NO_TASKS
 from ..tables.versions import only_restarts
-from .waits import Prerequisite, find_admitted, is_admitted
+from .waits import Prerequisite, is_admitted
 
 
 def list_awaited_runs(tables: ClusterTables, service: Service) -> Iterator[Prerequisite]:
@@ -27,7 +27,7 @@ def is_awaited_run(tables: ClusterTables, job: Service) -> bool:
     """Check whether a job is running, and a new version waits for the end of that run."""
     if not select_runs(tables, job):
         return False
-    waiting = [service for service in tables.services.unsettled() if not is_admitted(tables, service)]
+    waiting = [service for service in tables.services.unsettled() if not is_admitted(service)]
     return any(_would_disturb(tables, service, job) or depends_on(tables.services, service, job) for service in waiting)
 
 
@@ -41,4 +41,4 @@ def _would_disturb(tables: ClusterTables, service: Service, job: Service) -> boo
     if job.departure is None or job.stack != service.stack:
         return job.awaits_admission and is_used_by(tables, service, job)
     # No file names a leaving job any longer, so any new version may be its successor, or need its result.
-    return runs_once(service) or not only_restarts(service, find_admitted(tables, service))
+    return runs_once(service) or not only_restarts(service, service.admitted or 0)

@@ -110,7 +110,7 @@ def _starts_despite(tables: ClusterTables, service: Service, wait: Prerequisite)
     """Check whether a service starts although the job that it waits for has failed. If it was stopped before the
     release, that may have been for this migration, so it stays down until the user starts it."""
     update = service.update
-    was_running = update is not None and update.previous_ran and not is_admitted(tables, service)
+    was_running = update is not None and update.previous_ran and not is_admitted(service)
     if wait.condition != "completed" or not (service.skips_jobs or was_running):
         return False
     if service.has_paused_update:

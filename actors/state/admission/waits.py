@@ -7,7 +7,6 @@ from itertools import islice
 from typing import NamedTuple
 
 from ..services.dependencies import describe_condition
-from ..services.order.older_order import infer_admitted
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 
@@ -46,9 +45,5 @@ def take_first_stage(*stages: Iterator[Prerequisite]) -> Iterator[Prerequisite]:
             return
 
 
-def find_admitted(tables: ClusterTables, service: Service) -> int:
-    return infer_admitted(tables, service) if service.follows_older_order else service.admitted or 0
-
-
-def is_admitted(tables: ClusterTables, service: Service) -> bool:
-    return find_admitted(tables, service) == service.next_template
+def is_admitted(service: Service) -> bool:
+    return service.admitted == service.next_template

@@ -22,7 +22,7 @@ PlaceKind = Literal["volume", "directory", "anonymous", "image"]
 
 
 class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
-    """A volume or directory. Only named ones have a `source`, and older hosts do not report an image's `target`."""
+    """A volume or directory. Only named ones have a `source`, and an image's `target` may be unknown."""
 
     kind: PlaceKind
     source: str = ""

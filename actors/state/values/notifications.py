@@ -18,7 +18,7 @@ class ToldProblem(msgspec.Struct, frozen=True, kw_only=True):
     """A problem as receivers get it, which is without secrets.
 
     subject: what has the problem and how bad it is, as `CLUSTER/service/NAME/GRADE`, `CLUSTER/node/NAME/GRADE` or
-    `CLUSTER/KIND//GRADE`. Older versions omit the grade. name: the service's or node's name. The other fields are as in
+    `CLUSTER/KIND//GRADE`. Old entries omit the grade. name: the service's or node's name. The other fields are as in
     `ProblemView`.
     """
 

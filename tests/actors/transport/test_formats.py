@@ -15,7 +15,7 @@ import msgspec.inspect as inspect
 import pytest
 from released_rules import describe_changes_since_release
 
-from raftyard.actors.other_hosts.codec import MESSAGES, sent_name
+from raftyard.actors.other_hosts.codec import FIRST_NAMES, MESSAGES
 from raftyard.actors.raft import sessions
 from raftyard.actors.state import snapshots
 from raftyard.actors.state.values import commands
@@ -40,7 +40,9 @@ Fields = dict[str, str]
 def name_of(kind: type) -> str:
     """As in messages. Private names are only unique in their module."""
     is_private = kind.__name__.startswith("_")
-    return f"{kind.__module__.rpartition('.')[2]}.{kind.__name__}" if is_private else sent_name(kind)
+    if is_private:
+        return f"{kind.__module__.rpartition('.')[2]}.{kind.__name__}"
+    return FIRST_NAMES.get(kind, kind.__name__)
 
 
 def text_of(kind: inspect.Type) -> str:

@@ -1,6 +1,6 @@
 """How rules up to 19 ordered new versions, and which versions they had admitted without recording it.
 
-Only entries from before `Rules.VERSIONS_ARE_ADMITTED` need this, and a leader whose cluster still has older hosts.
+Only entries from before `Rules.VERSIONS_ARE_ADMITTED` need this.
 """
 
 from __future__ import annotations

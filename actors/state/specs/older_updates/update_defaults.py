@@ -110,7 +110,7 @@ def why_runs_once(spec: ServiceSpec, owner: Owner) -> str:
 
 
 def without_stated_defaults(spec: ServiceSpec) -> ServiceSpec:
-    """Return a spec as older hosts read it. For them, it makes no difference whether it states their defaults."""
+    """Return a spec as older rules read it. For them, it makes no difference whether it states their defaults."""
     update, rollback = _without_defaults(spec.update), _without_defaults(spec.rollback)
     is_same = (update, rollback) == (spec.update, spec.rollback)
     return spec if is_same else tidied(replace(spec, update=update, rollback=rollback))
