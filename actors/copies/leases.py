@@ -34,8 +34,6 @@ class SourceLeases:
         """The targets whose servers have answered. Any other target may have become the source while this server was
         down."""
         self._added_ms: dict[str, int] = {}
-        self.counting_stalls: set[str] = set()
-        """The targets for which a frozen server extends the lease, just as a stopped server does."""
 
     def restart_leases(self, now_ms: int) -> None:
         """Restart all lease timers, and forget which targets have answered. After a stall, this server knows no more

@@ -195,7 +195,7 @@ class EngineReplicas:
             if (service, version) in self._templates
         ]
         pinned = [(pin.service, pin.version) for pin in pins]
-        # Lookups, rollbacks and older versions pin images without looking for volumes.
+        # Lookups and rollbacks pin images without looking for volumes, and so did the releases that stored older pins.
         pins += [
             Pin(
                 service=service,

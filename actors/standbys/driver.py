@@ -19,8 +19,8 @@ VOLUME_VARIABLE = "RAFTYARD_VOLUME"
 _PRINT_MOUNTS = """data=$(readlink -f "$PGDATA") || data=$PGDATA
 while read -r _ _ _ _ at _; do case $data/ in "$at"/*) echo "mount $at" ;; esac; done </proc/self/mountinfo"""
 TALK = ("sh", "-c", f"{_PRINT_MOUNTS}; exec sh {DRIVER} talk")
-"""The command that reads orders, and writes reports. It first names the mounts that contain the data, also for drivers
-of earlier versions."""
+"""The command that reads orders, and writes reports. It first names the mounts that contain the data, because a
+member that an earlier release has started still runs with its old driver."""
 MAX_TEXT = 300
 
 

@@ -1,8 +1,8 @@
 """The map in which HAProxy looks up each request as `DOMAIN/PATH/?`. The longest key with which that begins wins.
 
 shop.test/api/   127.0.0.1|8080|ports          a plain route: address, port and backend
-admin.test/      |0|site-1f…|127.0.0.1|8081    one with a backend of its own. The configurations of earlier versions
-                                               read port 0, so they do not serve it without its guard
+admin.test/      |0|site-1f…|127.0.0.1|8081    one with a backend of its own. Configurations stored by earlier
+                                               releases read port 0, so they do not serve it without its guard
 ~admin.test/     |0||admin.test/               a strict route by its usual spelling
 
 The sixth field, if there is one, is the owner of the route.

@@ -15,7 +15,7 @@ A replica is a mapping:
     dns        its own DNS servers
     internal   whether all its networks are internal, so that its requests must not leave them
 
-Only its own host knows the last four. Older versions omit `own`, `direct`, `silent`, `cut_off` and ranks.
+Only its own host knows the last four.
 """
 
 from __future__ import annotations
@@ -58,8 +58,7 @@ class Member(NamedTuple):
 
 
 def with_rank(replica: Replica, rank: str) -> Replica:
-    """Return the replica with this rank. A standby counts as unhealthy, so that connectors of older versions avoid it,
-    too."""
+    """Return the replica with this rank. A standby counts as unhealthy, so that it gets no traffic."""
     return replica | {"rank": rank, "healthy": replica["healthy"] if rank else False}
 
 

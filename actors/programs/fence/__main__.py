@@ -31,15 +31,6 @@ def _now_ms() -> int:
     return time.monotonic_ns() // 1_000_000
 
 
-def _is_stored(lease: Lease) -> bool:
-    """Check a lease against the server's note, because a server of an older version would not send any changes."""
-    try:
-        order = json.loads(Path("..", f"{lease.stack}.note").read_bytes()).get("order") or {}
-    except (OSError, ValueError) as error:
-        return not isinstance(error, FileNotFoundError)
-    return order.get("epoch") == lease.epoch and lease.heir in order.get("heirs", ())
-
-
 class _Fence:
     def __init__(self, engine: str, home: str, program: str) -> None:
         self._engine = engine
@@ -62,7 +53,7 @@ class _Fence:
     def look_at_leases(self) -> None:
         with self._lock:
             overdue = self._guard.list_overdue(_now_ms())
-            fenced = self._guard.list_fenced(_now_ms(), _is_stored)
+            fenced = self._guard.list_fenced(_now_ms())
         for lease in overdue:
             self._begin(lease.key, partial(self._knock, lease))
         if fenced:

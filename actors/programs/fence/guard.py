@@ -7,7 +7,7 @@ restarting. This program does not reset its count when that happens.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import NamedTuple
 
 PROBE_AFTER_MS, STOP_MS = 3_000, 15_000
@@ -64,12 +64,13 @@ class Guard:
         if lease.key in self._renewed_ms and 0 <= asked_ms - self._renewed_ms[lease.key] < STOP_MS:
             self._renewed_ms[lease.key] = asked_ms
 
-    def list_fenced(self, now_ms: int, is_valid: Callable[[Lease], bool] = lambda _: True) -> list[str]:
+    def list_fenced(self, now_ms: int) -> list[str]:
         """List the services that must not run. This has to be called at least every second."""
         if self._looked_ms is not None and now_ms - self._looked_ms >= _STALL_MS:
             self._spared_until_ms = now_ms + _SPARED_MS  # The server may have stalled, too, and have news soon.
         self._looked_ms = now_ms
+        if now_ms < self._spared_until_ms:
+            return []
         limit_ms = STOP_MS + (_SERVER_FIRST_MS if now_ms - self._told_ms < _SERVER_FIRST_MS else 0)
         expired = [lease for lease in self.leases if now_ms - self._renewed_ms[lease.key] >= limit_ms]
-        closed = filter(is_valid, expired) if now_ms >= self._spared_until_ms else ()
-        return sorted({service for lease in closed for service in lease.services})
+        return sorted({service for lease in expired for service in lease.services})

@@ -7,20 +7,19 @@
 {"ports": [{"port": 8080, "problem": ""}], "leaving": [], "gate": ["10.0.0.1", 7998]}      in the order of the request
 
 {"ask": "look"}     the same without ports
-{"ask": "count"}    {"traffic": {"0/web/8080": ...}}, see `Traffic.view`; unknown to older versions, which omit it
-{"ask": "recall"}   {"memo": "..."}: what the program left here for its next start; older versions omit it
+{"ask": "count"}    {"traffic": {"0/web/8080": ...}}, see `Traffic.view`
+{"ask": "recall"}   {"memo": "..."}: what the program left here for its next start
 {"ask": "end"}      close all ports, release the folder, and end after the last client has disconnected
-{"ask": "retire"}   the same, but first send the sockets for a successor, each with a space; older versions do nothing
+{"ask": "retire"}   the same, but first send the sockets for a successor, each with a space
 
 Port 0 selects a free port: if possible, the preferred one. A replica is a host, a port, and whether it expects the
 PROXY protocol. While none answers, clients are forwarded to other hosts (`elsewhere`), which know the port by its
-name. `gate` is where this host accepts theirs, for TCP and UDP; null changes nothing. Hosts with earlier
-versions are listed without a certificate. When the `rank` of a port rises, its service has a new primary, and the
-clients of all other replicas are reset; older versions ignore or omit it. `known_as` maps the IP
-addresses of gates to those by which all hosts know them, where these differ. Answers also have the port of
-`pulse.py` as `pulse`, except in older versions. A port's `names` are the host, port and name of each replica.
-Its `versions` are the host, port, service number and template of each replica, and of each gate once for every version
-behind it. While it `has_canary`, they take turns.
+name. `gate` is where this host accepts theirs, for TCP and UDP; null changes nothing. When the `rank` of a port rises,
+its service has a new primary, and the clients of all other replicas are reset. `known_as` maps the IP addresses of
+gates to those by which all hosts know them, where these differ. Answers also have the port of `pulse.py` as `pulse`.
+
+A port's `names` are the host, port and name of each replica. Its `versions` are the host, port, service number and
+template of each replica, and of each gate once for every version behind it. While it `has_canary`, they take turns.
 
 With `packages`, the proxy loads AES-SIV from these directories. `siv_problem` answers why it could not; it is empty
 after a success, and null before the attempt. A port's `siv_gates` are the keys of the hosts that have loaded it.
@@ -89,11 +88,11 @@ class OpenPorts:
         if asked["ask"] == "recall":
             return {"memo": self._memo}
         if asked["ask"] == "serve":
-            self._memo = asked.get("memo", "")
-            if asked.get("packages") and self._siv_problem != "":
+            self._memo = asked["memo"]
+            if asked["packages"] and self._siv_problem != "":
                 self._siv_problem = load_siv(asked["packages"])
             ports = self._serve(asked["ports"], asked["is_complete"])
-            self._shared.known_as = asked.get("known_as", {})
+            self._shared.known_as = asked["known_as"]
             if asked["gate"] is not None:
                 self._open_gate(asked["gate"])
                 self._shared.own_gate = ("", 0) if self._gate is None else self._gate.address
@@ -230,15 +229,15 @@ class OpenPorts:
             number = sockets[0].getsockname()[1]
             port = self._open[protocol, number, hosts] = self._port(protocol, sockets)
         port.replicas.belong_to(wanted["name"])
-        siv_gates = wanted.get("siv_gates", ()) if self._siv_problem == "" else ()
+        siv_gates = wanted["siv_gates"] if self._siv_problem == "" else ()
         elsewhere: list[Address] = [
-            (host, at, Pass(key, wanted["name"], "".join(certificate), key in siv_gates))
-            for host, at, key, *certificate in wanted["elsewhere"]
+            (host, at, Pass(key, wanted["name"], certificate, key in siv_gates))
+            for host, at, key, certificate in wanted["elsewhere"]
         ]
         port.serve(_replicas(wanted) + elsewhere)
         _describe_replicas(port.replicas, wanted)
-        if isinstance(port, StreamPort) and (rank := wanted.get("rank")):
-            port.follow_primary(rank)
+        if isinstance(port, StreamPort) and wanted["rank"]:
+            port.follow_primary(wanted["rank"])
         return {"port": number, "problem": ""}
 
     def _is_idle(self) -> bool:
@@ -280,15 +279,15 @@ def _replicas(port: dict[str, Any]) -> list[Address]:
 
 def _describe_replicas(replicas: PortReplicas, wanted: dict[str, Any]) -> None:
     """Give the replicas of a port their names and versions."""
-    names = {(host, port): name for host, port, name in wanted.get("names", ())}
+    names = {(host, port): name for host, port, name in wanted["names"]}
     versions: dict[Endpoint, list[tuple[int, int]]] = {}
-    for host, port, number, template in wanted.get("versions", ()):
+    for host, port, number, template in wanted["versions"]:
         versions.setdefault((host, port), []).append((number, template))
     for replica in replicas.current:
         name = names.get(replica.address) if replica.pass_ is None else f"@{replica.address[0]}"
         replica.header = header_naming(name) if name else b""
         replica.versions = frozenset(versions.get(replica.address, ()))
-    replicas.versions.has_canary = wanted.get("has_canary", False)
+    replicas.versions.has_canary = wanted["has_canary"]
     replicas.rank()
 
 

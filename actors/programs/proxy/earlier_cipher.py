@@ -1,4 +1,4 @@
-"""The cipher of datagrams to and from proxies that cannot use AES-SIV. It is only kept for upgrades.
+"""The cipher of datagrams to and from proxies that cannot use AES-SIV.
 
     nonce (16 bytes)   encrypted data   tag (16)
 

@@ -16,7 +16,7 @@ from .earlier_cipher import EarlierCipher
 from .siv_cipher import SivCipher
 
 QUESTION, ANSWER = b"\x01", b"\x02"
-"""The directions. Datagrams that are not encrypted begin with a hexadecimal digit."""
+"""The directions."""
 WITH_SIV = {QUESTION: b"\x03", ANSWER: b"\x04"}
 _CHANNEL = 8
 

@@ -12,7 +12,7 @@ import errno
 import socket
 from collections.abc import Iterable
 
-from .forwarding import NONCE
+from .forwarding import GREETING_BYTES
 from .loop import IN, OUT, Loop
 from .next_replica import Endpoint, Replica
 
@@ -117,7 +117,7 @@ class _Probe:
             self._end(error)
         elif self._is_connected:
             try:
-                self._socket.recv(NONCE)  # Unread data would turn the end of the connection into a reset.
+                self._socket.recv(GREETING_BYTES)  # Unread data would turn the connection's end into a reset.
             except OSError as reset:
                 error = reset.errno or 0
             self._end(error)

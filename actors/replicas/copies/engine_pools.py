@@ -262,8 +262,6 @@ class EnginePools:
         for local, order in self._list_ordered():
             if (order.stack, order.epoch, self._session) == (request.stack, request.epoch, request.session):
                 local.leases.record_answer(request.host, request.asked_ms)
-                if answer.counts_stalls:
-                    local.leases.counting_stalls.add(request.host)
                 self._tell_fence()
 
     def _renew_leases(self, local: _LocalPool, order: PoolOrder, now_ms: int) -> None:
@@ -301,7 +299,7 @@ class EnginePools:
 
     def _take_knock(self, knock: Knocked) -> None:
         for local, order in self._list_ordered():
-            if knock.result == "refused" or (knock.result == "frozen" and knock.host in local.leases.counting_stalls):
+            if knock.result in ("refused", "frozen"):
                 local.leases.record_refusal(knock.host, knock.asked_ms)
             if knock.result != "silent" and knock.host == order.source:
                 local.promise.record_life(self._now_ms())

@@ -8,8 +8,8 @@ from ...copies.orders import PoolOrder, PoolStatus
 from ...messages import Message
 
 MAX_NOTICE_MS = 10_000
-"""How long a shutdown waits for a handover to begin. Without a leader, or with a leader of an older version, none
-begins, and only the targets learn of the shutdown."""
+"""How long a shutdown waits for a handover to begin. Without a leader, none begins, and only the targets learn of
+the shutdown."""
 
 
 class MachineStops(Message, frozen=True, kw_only=True):

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import json
 import subprocess
 import sys
-import zlib
 from pathlib import Path
 from queue import SimpleQueue
 from threading import Barrier
 from types import SimpleNamespace
 
 import pytest
+from connector_replicas import hear_report
 from yard_process import ROOT
 
 from raftyard.actors.programs.connector import others
-from raftyard.actors.programs.connector.links import control_address
 from raftyard.actors.programs.connector.workers import Workers
 
 WATCH = """
@@ -41,12 +39,11 @@ def test_it_wakes_when_a_host_becomes_late_silent_or_gone_and_when_it_returns(mo
         return hosts
 
     hosts = others.Others()
-    report = zlib.compress(json.dumps({"host": 2, "replicas": [], "every_s": 0.5}).encode()), control_address(2)
-    at(0.0).receive(*report)
+    hear_report(at(0.0), 2)
     assert [at(seconds).changes_s() for seconds in (0.0, 2.0, 5.0, 11.0)] == [1.6, 4.0, 10.0, float("inf")]
     for seconds, is_news in ((0.5, False), (3.0, True)):
         hosts.news.clear()
-        at(seconds).receive(*report)
+        hear_report(at(seconds), 2)
         assert hosts.news.is_set() == is_news
 
 

@@ -111,8 +111,8 @@ def test_a_finished_request_frees_its_port_and_the_replica_sees_no_reset(hosts: 
     until(lambda: " ".join(ends) not in Path("/proc/net/tcp").read_text(), WITHIN_S)
 
 
-def test_a_sticky_session_only_learns_the_host_of_its_replica(hosts: ProxyPair) -> None:
+def test_a_sticky_session_learns_the_name_of_its_replica_on_another_host(hosts: ProxyPair) -> None:
     replica = Replica()
     with ask(hosts, replica, b"GET / HTTP/1.1\r\n\r\n", f"{SOURCES}7") as client:
         hang_up(replica, OK)
-        assert received(client) == b"HTTP/1.1 200 OK\r\nx-raftyard-replica: @127.0.0.2\r\nContent-Length: 0\r\n\r\n"
+        assert received(client) == b"HTTP/1.1 200 OK\r\nx-raftyard-replica: web.2\r\nContent-Length: 0\r\n\r\n"

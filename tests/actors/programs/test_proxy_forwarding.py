@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -61,8 +62,11 @@ def test_only_hosts_that_are_still_admitted_can_forward_clients(hosts: ProxyPair
     after = hosts.serve(hosts.b, replica)
     assert (after.host, after.port) == (before.host, before.port)
     with client(before.port, before.host) as stranger:
-        stranger.sendall(b"0" * 64 + f" {hosts.port}:0/web/:80/tcp PROXY UNKNOWN\r\n".encode())
-        assert len(received(stranger)) == 16
+        assert len(stranger.recv(100)) == 16
+        stranger.sendall(f"{after.key} {hosts.port}:0/web/:80/tcp PROXY UNKNOWN\r\n".encode())
+        with suppress(ConnectionResetError):
+            received(stranger)
+    assert not replica.is_asked(), "even the right key is refused without TLS"
     hosts.serve(hosts.a, to=(before,))
     with client(hosts.port) as asking:
         asking.sendall(b"question")

@@ -40,9 +40,11 @@ class Host:
     ) -> None:
         port = {"hosts": ["127.0.0.1"], "port": self.number, "protocol": protocol, "name": "web", "preferred": 0}
         port |= {"replicas": [(*one, False) for one in replicas], "elsewhere": [one.gate for one in to], "rank": rank}
+        port |= {"names": [], "versions": [], "has_canary": False, "siv_gates": []}
         gate = {"host": "127.0.0.1", "port": 0, "key": "key"}
         gate |= {"certificate": self.certificate, "private_key": self._private_key}
-        answer = self.ports.answer({"ask": "serve", "is_complete": True, "ports": [port], "gate": gate})
+        question = {"ask": "serve", "is_complete": True, "ports": [port], "gate": gate}
+        answer = self.ports.answer(question | {"memo": "", "packages": [], "known_as": {}})
         self.number, self.gate = answer["ports"][0]["port"], [*answer["gate"], "key", self.certificate]
 
     def cut(self) -> None:

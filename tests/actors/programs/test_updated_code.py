@@ -12,7 +12,7 @@ import pytest
 from replica import Replica, client, published
 from waiting import until
 
-from raftyard.actors.ingress.ports import handover, proxy_process
+from raftyard.actors.ingress.ports import proxy_process
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.actors.runtimes import updated_code
 from raftyard.actors.runtimes.process_table import activity_of
@@ -41,7 +41,6 @@ def proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[ProxyProc
     load = f"import mmap; f = open('{tmp_path}/library'); code = mmap.mmap(f.fileno(), 0, prot=mmap.PROT_EXEC); "
     monkeypatch.setattr(proxy_process, "_CODE", load + proxy_process._CODE)
     monkeypatch.setattr(updated_code, "CHECK_S", 0.0)
-    monkeypatch.setattr(handover, "_copy_listeners", lambda pid: [])  # Ubuntu does not allow it.
     proxy = ProxyProcess(tmp_path)
     yield proxy
     proxy.end()

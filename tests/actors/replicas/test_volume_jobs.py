@@ -187,7 +187,7 @@ def test_checks_that_fail_while_a_backup_pauses_a_replica_do_not_count(
     bench.until({1: "FAILED"}, within_s=5)
 
 
-def test_an_older_host_refuses_what_it_does_not_know(bench: Bench) -> None:
+def test_a_host_refuses_a_job_that_only_a_later_release_knows(bench: Bench) -> None:
     tell(bench, VolumeJob(id=8, kind="admire", volume="shop_data"))
     bench.system.run(2)
     [status] = bench.said().jobs

@@ -95,7 +95,7 @@ class PoolProgram:
         with closing(request):
             try:
                 return msgspec.convert(request.read_result(_MAX_GLANCE_S), Description)
-            except (EngineRefused, msgspec.ValidationError):  # It may still be the program of another version.
+            except (EngineRefused, msgspec.ValidationError):  # It may still be the program of any release.
                 return None
 
     def end(self) -> None:

@@ -138,7 +138,7 @@ class Images:
         return str(image["Id"]) if is_made_here(self._api, reference, image, is_marked=is_marked) else name
 
     def hold_images_of(self, containers: Iterable[Mapping[str, Any]]) -> None:
-        """Hold the images of replicas that exist already, because an older version may have created them."""
+        """Hold the images of replicas that exist already, because an earlier release may have created them."""
         if self._api.has_containerd_store:
             for id in sorted({container["ImageID"] for container in containers}.difference(self._records.holds())):
                 self._holds.hold(id, id)

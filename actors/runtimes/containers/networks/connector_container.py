@@ -282,7 +282,7 @@ class ConnectorContainer:
             return b""
 
     def _started(self, addresses: SharedAddresses) -> str:
-        """Return the connector's start time, or an empty string if it is not running or has an older version."""
+        """Return the connector's start time, or an empty string if it is not running or has another program."""
         try:
             with self._api.client() as client:
                 # One that is known to run is not worth a long wait, during which no replica could start.
@@ -329,7 +329,7 @@ class ConnectorContainer:
 
     def _hand_over(self, successor: str) -> None:
         """Give the successor the open connections of the previous connector, if that is still running. The new
-        version's program does this, because older versions do not include it."""
+        version's program does this, because the connector of an old release, which may still run, lacks it."""
         with suppress(EngineFailure, OSError):
             with self._api.client() as client:
                 found = client.inspect_container(self._name)

@@ -111,7 +111,7 @@ class ContainerVolumes:
                 return self._programs.receive_directory(path, self._directories.journals.open(name, mark))
         volume = Mount(type="volume", source=name, target="/data", driver_opts=settings.options)
         self._permitted(ServiceSpec(volumes=(volume,)))
-        check_is_own_data(name, settings.options)  # Older hosts send such volumes.
+        check_is_own_data(name, settings.options)  # The sender's word is not enough to write to a drive.
         with refusing(self._api):
             return self._programs.receive(name, settings, mark)
 

@@ -131,18 +131,6 @@ def test_a_restarted_server_keeps_routing_to_local_replicas_and_to_hosts_whose_s
         assert (proxy.served[WEB], proxy.elsewhere[WEB]) == ((), (GATES["2"], GATES["3"]))
 
 
-def test_a_proxy_of_an_earlier_version_keeps_its_replicas_until_the_engine_has_reported() -> None:
-    proxy = SimulatedProxy()
-    proxy.serve(serve(1, ONE).ports, True)
-    with Virtual(seed=1) as system:
-        engine = start_on_the_first_of_three_hosts(system, proxy, "2", "3")
-        system.run(10.0)
-        assert proxy.served[WEB] == (ONE,)
-        engine.send(PORT_PUBLISHER, ServePorts(reply_to="engine", ref=1, ports=()))
-        system.run(1.0)
-        assert (proxy.served[WEB], proxy.elsewhere[WEB]) == ((), (GATES["2"], GATES["3"]))
-
-
 def test_hosts_on_the_same_address_leave_the_port_to_the_one_with_replicas() -> None:
     a, b = (HostRecord(id=id, address=f"127.0.0.1:{id}000", key="") for id in "12")
     proxy, gate = SimulatedProxy(), Gate(host="127.0.0.1", port=7998, key="2")

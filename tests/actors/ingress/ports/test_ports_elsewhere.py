@@ -109,7 +109,7 @@ def test_hosts_that_have_chosen_different_numbers_agree_on_one() -> None:
         assert join(elsewhere, "bc", 0, FREE, number=own)[0].number == agreed
 
 
-def test_the_first_versions_only_hear_of_ports_that_they_can_forward() -> None:
+def test_an_offer_lists_each_port_where_the_previous_release_looks_for_it() -> None:
     datagrams = published(REPLICA, published=53, protocol="udp")
     told = offer(B, SERVED, FREE, datagrams)
     assert [one.port for one in told.ports] == [SERVED.port]
