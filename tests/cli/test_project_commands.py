@@ -82,16 +82,17 @@ def test_down_needs_only_the_name_and_can_be_repeated(client: Client) -> None:
     assert replicas(client) == {}
 
 
-def test_down_works_with_a_server_that_always_measures_volumes(client: Client, monkeypatch) -> None:
+def test_a_command_suggests_an_upgrade_if_the_server_does_not_know_its_request(client: Client, monkeypatch) -> None:
     def refuse_sizes(req: falcon.Request) -> bool:
         if "sizes" in req.params:
-            raise Malformed("unknown query parameter sizes", "", code="unknown-parameter")
+            raise Malformed("unknown query parameter sizes", "did you mean size?", code="unknown-parameter")
         return True
 
     monkeypatch.setitem(FIELDS, "sizes", FIELDS["sizes"]._replace(read=refuse_sizes))
-    with pytest.raises(InvalidRequest):
+    with pytest.raises(InvalidRequest) as refused:
         client.all("volumes", sizes="false")
-    assert "stack shop removed" in run("down --volumes --yes")
+    assert refused.value.hint == "did you mean size?"
+    assert "older version than this command, upgrade it" in run("down --volumes --yes", 2)
 
 
 def test_an_exact_name_wins_over_a_short_one(client: Client) -> None:
