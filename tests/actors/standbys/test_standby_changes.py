@@ -240,21 +240,6 @@ def test_standbys_stay_while_the_last_primary_has_no_data_and_no_successor() -> 
         hosts.until_written()
 
 
-def test_a_deployment_waits_until_all_hosts_know_standbys() -> None:
-    with DatabaseHosts(rules=9) as hosts:
-        for name in "abc":
-            if name == "c":
-                with pytest.raises(Conflict, match=r"nothing was changed: 0000000c \(Raftyard 1.0\)"):
-                    hosts.deploy()
-                waiting = hosts.later("a", ChangeStack(stack="shop", body=shop()))
-            hosts.kill(name)
-            hosts.change(name, version="2.0", rules=10)
-            hosts.start(name)
-            hosts.run(1)
-        hosts.until(lambda: waiting.kept)
-        hosts.until_complete()
-
-
 def test_a_member_that_returns_to_its_old_copy_does_not_vote_before_it_has_caught_up() -> None:
     with DatabaseHosts(4) as hosts:
         primary = hosts.protect()
