@@ -44,7 +44,8 @@ def haproxy_version() -> tuple[int, int]:
 
 class Received(NamedTuple):
     path: str
-    client_port: int
+    connection: object
+    """The handler of its connection. A port number could be used again by a later connection."""
     headers: list[str]
 
 
@@ -57,7 +58,7 @@ class Handler(BaseHTTPRequestHandler):
     breaks_off = Semaphore(0)
 
     def do_GET(self) -> None:
-        self.server.received.append(Received(self.path, self.client_address[1], [*map(str.lower, self.headers)]))
+        self.server.received.append(Received(self.path, self, [*map(str.lower, self.headers)]))
         if self.path.startswith("/reset"):
             self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, pack("ii", 1, 0))
             os.close(self.connection.detach())

@@ -67,14 +67,14 @@ def test_a_hang_up_is_counted_as_an_error_of_its_replica(shop: Shop) -> None:
 def test_unsafe_methods_get_fresh_connections(shop: Shop, domain: str) -> None:
     shop.curl(domain, "/", "/")
     assert shop.curl(domain, *["/"] * 4, options="-d cart=7 -b raftyard-sticky=7") == [200] * 4
-    ports = [one.client_port for one in shop.received]
-    assert all(ports.count(port) == 1 for port in ports[2:])
+    connections = [one.connection for one in shop.received]
+    assert all(connections.count(connection) == 1 for connection in connections[2:])
 
 
 @pytest.mark.parametrize("domain", ["plain.test", "compressed.test", "https.test"])
 def test_gets_share_their_connections(shop: Shop, domain: str) -> None:
     assert shop.curl(domain, *["/"] * 40) == [200] * 40
-    assert len({one.client_port for one in shop.received}) < 20
+    assert len({one.connection for one in shop.received}) < 20
 
 
 @pytest.mark.parametrize("domain", DOMAINS)
