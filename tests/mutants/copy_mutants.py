@@ -20,7 +20,7 @@ COPIES: dict[str, Mutant] = {
         "list_fenced", ">= limit_ms", ">= 1e9", fence.test_a_source_without_its_server_stops_before_the_heir_starts,
     ),
     "closes the fence when the other servers freeze": (
-        "_take_renewal", "if answer.counts_stalls:", "if False:", fence.test_frozen_servers_stop_nothing,
+        "_take_knock", '("refused", "frozen")', '("refused",)', fence.test_frozen_servers_stop_nothing,
     ),
     "counts a host without its server as a voter": (
         "_can_vote", "< LOST_MS", "< 1e9", fence.test_a_host_without_its_server_does_not_count_for_the_majority,

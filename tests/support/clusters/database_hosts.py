@@ -17,7 +17,6 @@ from raftyard.actors.runtimes.simulated.member import SimulatedMember
 from raftyard.actors.runtimes.simulated.repositories import SimulatedRepositories
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.state.machine import ClusterState
-from raftyard.actors.state.values.commands import RULES
 from raftyard.actors.state.values.standbys import Database
 from raftyard.actors.units import ns_from_s
 
@@ -48,7 +47,7 @@ class DatabaseHosts(ClusterHosts):
 
     step_s = 0.01
 
-    def __init__(self, count: int = 3, rules: int = RULES) -> None:
+    def __init__(self, count: int = 3) -> None:
         self.network = DatabaseNetwork(self._reaches)
         self._isolated: set[str] = set()
         self.ledger = self.network.ledgers[VOLUME]
@@ -58,7 +57,7 @@ class DatabaseHosts(ClusterHosts):
         """The longest time between two acknowledged writes. Tests may reset it."""
         self._written_s = self._acknowledged_s = 0.0
         self._acknowledged = 0
-        super().__init__(count, rules=rules, has_engines=True)
+        super().__init__(count, has_engines=True)
         self.repositories.epoch_ns = self.system("a").wall_ns
         self.until(lambda: len(self.voters("a")) >= min(count, 3) - (count == 2))
         self.until(lambda: self.state().node_table().is_real.sum() == count)
