@@ -6,12 +6,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from copied_site import COPIES, CopiedSite, DiskCluster, cause_takeover, losing_nothing
-from month.images import build_images
+from copied_site import CopiedSite, DiskCluster, cause_takeover, losing_nothing
+from month.images import MONTH, build_images
 from power_cuts import IS_POSSIBLE
 from released_versions import released_command
 from shared_cluster import PATIENCE_S, Lab, list_helpers, list_programs_of, print_logs
 from waiting import until
+
+from benchmarks._hosts import share_processors
 
 pytestmark = [
     pytest.mark.engines,
@@ -19,12 +21,12 @@ pytestmark = [
     pytest.mark.skipif(not IS_POSSIBLE, reason="needs root and loop devices"),
     pytest.mark.timeout(900),
 ]
-FIRST_WITH_COPIES = "e24b1744"
+FIRST_WITH_FENCES = "0b5d9326"
 
 
 @pytest.fixture
 def released(tmp_path: Path) -> str:
-    return released_command(FIRST_WITH_COPIES, tmp_path)
+    return released_command(FIRST_WITH_FENCES, tmp_path)
 
 
 @pytest.fixture
@@ -33,7 +35,10 @@ def kiosk(lab: Lab, released: str, tmp_path: Path) -> Iterator[CopiedSite]:
     cluster = DiskCluster(lab, [*build_images("kiosk"), "mariadb:10.11", "redis:7"], tmp_path, released)
     try:
         site = CopiedSite(cluster, "kiosk", round_s=0.5)
-        site.deploy(COPIES)
+        file = tmp_path / "compose.yaml"  # Early releases read several files only with certain builds of Compose.
+        file.write_text((MONTH / "kiosk/compose.yaml").read_text() + "x-raftyard: {copies: 2}\n")
+        site.run("stack", "deploy", str(file), "kiosk", "--yes", "--wait")
+        share_processors(3)
         yield site
     finally:
         print_logs(cluster.hosts)
