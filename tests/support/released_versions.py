@@ -61,7 +61,10 @@ def _write_command(source: Path, *package_folders: Path) -> str:
     command = source.with_name("raftyard")
     # Up to 0.9.0, helper containers lack a Python whose folder is reached through a link.
     start = "import os, sys; sys.base_prefix = os.path.realpath(sys.base_prefix); from raftyard.cli import main; main()"
-    path = f"$PATH:{Path(sys.executable).parent}"  # It has Docker Compose.
+    # Each of these folders may have Docker Compose.
+    path = os.pathsep.join(
+        [*(f"{folder}/bin" for folder in package_folders), "$PATH", str(Path(sys.executable).parent)]
+    )
     imports = os.pathsep.join(map(str, (source, *package_folders)))
     python = f"{sys.executable} -P"  # The working directory may be this clone.
     command.write_text(f'#!/bin/sh\nPATH={path} PYTHONPATH={imports} exec {python} -c "{start}" "$@"\n')
