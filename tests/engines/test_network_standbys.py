@@ -179,7 +179,9 @@ def test_a_released_database_takes_writes_during_an_upgrade(new_hosts: list[Host
     before, started = database.members(), database.sql("select pg_postmaster_start_time()")
     with writes_continue(database, "upgrade of the servers"):
         cluster.upgrade_all_at_once()
-    assert (database.members(), database.sql("select pg_postmaster_start_time()")) == (before, started)
+    # A new connection may fail while the connectors are replaced.
+    assert until(lambda: database.sql("select pg_postmaster_start_time()"), PATIENCE_S) == started
+    assert database.members() == before
     assert count_new_drivers(database) == 0
 
     until(lambda: "data-outside-volume" in [one["kind"] for one in cluster.problems()], PATIENCE_S)
