@@ -64,7 +64,7 @@ COPIES: dict[str, Mutant] = {
         shop.test_stopped_servers_cause_no_takeover_no_stop_and_no_full_copy,
     ),
     "closes the fence when the other servers stop": (
-        "_take_knock", 'knock.result == "refused"', "False",
+        "_take_knock", '("refused", "frozen")', '("frozen",)',
         shop.test_stopped_servers_cause_no_takeover_no_stop_and_no_full_copy,
     ),
     "stops the stack when its target is lost": (
