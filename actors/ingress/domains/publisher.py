@@ -63,7 +63,8 @@ _BACKOFF = Backoff(first_s=(1.0, 3.0, 7.0, 15.0), longest_s=15.0)
 """The pauses between attempts to start the web server. Each attempt starts a process, which keeps failing while, for
 example, another program has its port."""
 _KNOWN_S = 15.0
-"""After a start, the domains that were served before are kept for this time, until all clusters and ports are known."""
+"""The domains that were served before a start are kept for this time after the first leader has answered, until all
+clusters and ports are known."""
 _STORED_S = 5.0
 """How long a new certificate may take until it is in the log. After that, it is sent again: authorities only issue a
 few for the same domain per week."""
@@ -166,7 +167,7 @@ class DomainPublisher(Actor):
         """Whether the reason in `_away` is a fault of the web server itself."""
         self._before: dict[tuple[str, str], Route] = {}
         """The routes that were served before a restart, and whose sites and ports have not been reported again yet."""
-        self._known_ns = 0
+        self._known_ns: int | None = None
         self._site_ports: dict[tuple[str, str, str, str], HostPort] = {}
         """The published port of each site, by cluster, service, domain and path."""
         self._owners: dict[str, str] = {}
@@ -187,7 +188,6 @@ class DomainPublisher(Actor):
         self._served = tuple([route for route in self._server.served() if route.domain not in (PROOF, PROOF_ELSEWHERE)])
         self._before = {(route.domain, route.path): route for route in self._served}
         if self._served:
-            self._known_ns = self.context.now_ns() + ns_from_s(_KNOWN_S)
             self._poll_after(_POLL_S)
         self.context.send(HOST, PublisherStarted())
 
@@ -207,6 +207,8 @@ class DomainPublisher(Actor):
                 self.context.send(message.reply_to, answer)
             case KnownCertificates():
                 self._certificates = message
+                if self._known_ns is None:
+                    self._known_ns = self.context.now_ns() + ns_from_s(_KNOWN_S)
                 self._poll_after(0)
             case RecordsPending() if self._issuer.port:
                 self._records_due_s |= dict.fromkeys(message.domains, self.context.now() + _RECORDS_S)
@@ -327,7 +329,7 @@ class DomainPublisher(Actor):
 
     def _routes(self) -> tuple[Route, ...]:
         """Return the routes of all clusters. If two clusters have the same domain, the first one gets it."""
-        if self.context.now_ns() >= self._known_ns:
+        if self._known_ns is not None and self.context.now_ns() >= self._known_ns:
             self._before = {}
         found: dict[tuple[str, str], Route] = {}
         self._owners = {}

@@ -16,7 +16,7 @@ from raftyard.actors.ingress.domains.messages import (
     KnownCertificates,
     NewCertificates,
 )
-from raftyard.actors.ingress.domains.publisher import DOMAIN_PUBLISHER
+from raftyard.actors.ingress.domains.publisher import DOMAIN_PUBLISHER, DomainPublisher, Websites
 from raftyard.actors.ingress.domains.selection import Selection
 from raftyard.actors.ingress.domains.web_server import Route, SimulatedWebServer, WebServerAway
 from raftyard.actors.ingress.ports.proxy_interface import PortsOpen
@@ -73,6 +73,17 @@ def test_domains_that_were_served_before_a_restart_stay_until_all_are_known() ->
         assert server.routes == (OLD, ROUTE), "the port of the service is not known yet, and has not changed"
         door.send(DOMAIN_PUBLISHER, OPEN)
         assert system.run_until(lambda: server.routes == (ROUTE,), 10.0)
+
+
+def test_domains_stay_however_long_the_first_leader_takes() -> None:
+    server = RefusingWebServer(ROUTE)
+    with Virtual(seed=1) as system:
+        system.spawn(DomainPublisher, DOMAIN_PUBLISHER, Websites(server=server, issuer=SimulatedIssuer()))
+        system.run(60.0)
+        system.send(DOMAIN_PUBLISHER, KnownCertificates(certificates=(certificate("shop.test"),)))
+        system.send(DOMAIN_PUBLISHER, SITES)
+        system.run(5.0)
+        assert server.routes == (ROUTE,), "the proxy has not reported its ports yet"
 
 
 def test_a_port_keeps_its_number_while_the_proxy_restarts() -> None:
