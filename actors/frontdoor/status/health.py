@@ -200,10 +200,15 @@ class Health(Part):
         return [problem("two-leaders", leader=current.node, other=stale[0].node, term=current.term)]
 
     def _why_no_leader(self) -> str:
-        voters = len(self._voters()) or min(VOTERS, len(self._directory.nodes))
         table = self._directory.hosts
-        away = [self._directory.machine_of(host)["host"] for host in table.others if host not in table.connected]
-        cut_off = f"This host has no connection to {some(away, 'host')}. " if away else ""
+        may_vote = [spec for spec in self._directory.nodes.values() if table.host_of(spec) not in table.hosts.workers]
+        voters = len(self._voters()) or min(VOTERS, len(may_vote))
+        away = {host: self._directory.machine_of(host)["host"] for host in table.others if host not in table.connected}
+        silent = [address for host, address in away.items() if host not in table.incompatible]
+        refused = [address for host, address in away.items() if host in table.incompatible]
+        cut_off = f"This host has no connection to {some(silent, 'host')}. " if silent else ""
+        if refused:
+            cut_off += f"Its version of Raftyard is incompatible with {some(refused, 'host')}; upgrade all hosts. "
         replicas = "Replicas that are running are not stopped"
         return (
             f"An election needs {voters // 2 + 1} of {counted(voters, 'voting node')} that can reach each other. "

@@ -13,7 +13,7 @@ from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.other_hosts.host_transport import HostTransport
 from raftyard.actors.other_hosts.joining import JoinAnswer, new_key, public_key
 from raftyard.actors.other_hosts.versions import is_too_old
-from raftyard.actors.requests import DescribeHosts, RemoveHost, SubmitServiceCall
+from raftyard.actors.requests import DescribeHealth, DescribeHosts, RemoveHost, SubmitServiceCall
 from raftyard.actors.state.nodes.hosts import HostRecord, Hosts
 from raftyard.actors.transport.hello import Hello
 
@@ -68,6 +68,21 @@ def test_the_list_of_hosts_says_which_one_is_refused():
 
         hosts.hosts["a"].table.incompatible = {identity("b"): Hello("0.10.0").problem(Hello.read("4-5 0.12.0"))}
         assert list_problems(hosts)[1].startswith(f"{refused}: it runs Raftyard 0.12.0, and this process 0.10.0")
+
+
+@pytest.mark.slow
+def test_the_status_names_the_refused_hosts_without_which_there_is_no_leader():
+    with ClusterHosts() as hosts:
+        hosts.until(lambda: len(hosts.voters("a")) == 3)
+        hosts.kill("b")
+        hosts.kill("c")
+        table = hosts.hosts["a"].table
+        table.incompatible = {identity("c"): "incompatible version"}
+        table.problems = lambda: {identity("b"): "not reachable", **table.incompatible}
+        hosts.run(15.0)
+
+        problem = hosts.ask("a", DescribeHealth())["problems"][0]
+        assert "no connection to b. Its version of Raftyard is incompatible with c;" in problem["reason"]
 
 
 @pytest.mark.slow
