@@ -111,6 +111,14 @@ def test_a_change_that_finds_the_queue_full_is_refused_and_the_front_door_lives_
         assert len(yard.front()._sender.waiting) == 2
 
 
+def test_a_call_that_waits_for_the_first_leader_is_counted():
+    with CheckedYard(seed=8) as yard:
+        yard.submit(wait_s=None, web=1)
+        assert yard.front().statistics()["commands_waiting"] == 1
+        yard.settle()
+        assert yard.front().statistics()["commands_waiting"] == 0
+
+
 @pytest.mark.parametrize(
     ("order", "actor"),
     [

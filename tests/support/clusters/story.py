@@ -326,7 +326,7 @@ class Story:
 
     def _forget_waiting(self) -> None:
         """What only the front door knows is lost with it, as it says: these calls happen once or not at all."""
-        for entry in self.yard.front()._sender.waiting.values():
+        for entry in self.yard.front()._sender.list_unanswered():
             command = commands.decode(entry.command)
             if isinstance(command, commands.SubmitCall):
                 self.unsure.add(command.call.id)
@@ -378,8 +378,8 @@ class Story:
         front = yard.front()
         if front is None or len(leading) != 1 or front.leader != leading[0]:
             return f"{leading} lead, the front door follows {front and front.leader}"
-        if front._sender.waiting:
-            return f"{len(front._sender.waiting)} commands wait"
+        if waiting := front._sender.list_unanswered():
+            return f"{len(waiting)} commands wait"
         leader = yard.node(leading[0])
         if leader.applied != leader.raft.last_index:
             return "entries are not applied yet"
