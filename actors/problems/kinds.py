@@ -608,17 +608,16 @@ KINDS: Mapping[str, Kind] = {
     ),
     "backup-incomplete": Kind(
         severity="warning",
-        sentence="Backups of {volume} lack {paths}, which the image of {service} keeps in an anonymous volume.",
-        reason="Copy these files to a named volume with backups while {service} is stopped, and only then mount it at "
-        "that path. Without the copy, {service} would start empty. See docs/backups.md#incomplete-backups.",
-        command="raftyard volume backups {volume}",
+        sentence="The last backup of {volume} lacks {paths}, which is in an anonymous volume.",
+        reason="Raftyard 0.9 and earlier leave out such volumes. Back it up again once all hosts are upgraded.",
+        command="raftyard volume backup {volume}",
         about="{service} {volume}",
     ),
     "database-not-backed-up": Kind(
         severity="warning",
         sentence="{service} keeps its database in an anonymous volume at {path}, which backups of {volume} lack.",
         reason="Copy these files to a named volume with backups while {service} is stopped, and only then mount it at "
-        "that path. Without the copy, {service} would start empty. See docs/backups.md#incomplete-backups.",
+        "that path. Without the copy, {service} would start empty. See docs/backups.md#anonymous-volumes.",
         command="raftyard volume backups {volume}",
         about="{service} {volume}",
     ),
@@ -649,6 +648,13 @@ KINDS: Mapping[str, Kind] = {
         sentence="The last backup of {volume} paused its services during the upload.",
         reason="It could not make a local copy: {why}.",
         command="raftyard volume backups {volume}",
+    ),
+    "backup-without-pause": Kind(
+        severity="warning",
+        sentence="The last backup of {volume} may be inconsistent, because its services were not paused.",
+        reason="It could not make a local copy: {why}. If the volume has a database, add `pause: true` to its "
+        "`backup`, which permits a longer pause. Otherwise, add `pause: false`.",
+        command="raftyard volume backup {volume}",
     ),
     "paused-for-backup": Kind(
         severity="notice",
@@ -1060,7 +1066,7 @@ KINDS: Mapping[str, Kind] = {
     "backup-not-paused": Kind(
         severity="warning",
         sentence="Backups of {volume} may be damaged, because it holds a database that is not paused for them.",
-        reason="A database that writes during the copy can lose rows in it. {advice}",
+        reason="A database that writes during the copy can lose rows in it. Remove `pause: false`.",
         about="{volume}",
     ),
     "standbys-not-copied": Kind(

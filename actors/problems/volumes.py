@@ -50,5 +50,4 @@ def dropped_volume_problems(state: ClusterState, wall_ms: int) -> Iterator[Probl
 def unpaused_problems(specs: Sequence[ServiceSpec]) -> Iterator[ProblemView]:
     """Report the databases of a stack that are backed up without a pause or a dump."""
     for backup in list_unpaused_databases(specs):
-        advice = "Remove `pause: false`." if backup.never_pause else "Deploy it again, which turns the pause on."
-        yield problem("backup-not-paused", volume=backup.volume, advice=advice)
+        yield problem("backup-not-paused", volume=backup.volume)

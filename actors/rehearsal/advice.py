@@ -15,7 +15,7 @@ MAX_REMAINING_SHARE = 0.5
 """Advice helps if at most this share of a downtime or a loss remains, and nothing gets worse."""
 
 Remedy = Literal["read-only", "replicas", "standbys", "copies", "cache", "backup", "update", "restart"]
-Cost = Literal["start-first", "rollback", "destination", "hourly", "unpaused", "keep", "pruning", "restore", "cache"]
+Cost = Literal["start-first", "rollback", "destination", "hourly", "keep", "pruning", "restore", "cache"]
 """A cost that a simulation cannot weigh, and that is left for the user to judge. `pruning` means that `keep` also
 applies to existing backups, and `cache` that the data may not be worth a backup."""
 _RELEASES: tuple[Kind, ...] = ("good-release", "bad-release")

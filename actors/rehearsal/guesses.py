@@ -12,7 +12,6 @@ from ..state.specs.volumes import Owner, is_written_alone
 from .known_images import (
     find_declared_volume,
     is_proxy,
-    looks_like_proxy,
     looks_like_store,
     looks_single,
     looks_stateful,
@@ -79,11 +78,6 @@ def may_migrate(project: Project, name: str) -> bool:
     for service in reached:
         reached += [other for other in project.specs[service].depends_on if other not in reached]
     return any(has_data(project, service) for service in reached)
-
-
-def passes_visitors(project: Project, name: str) -> bool:
-    """Check whether a service seems to be a proxy, so that pausing it would also interrupt the services behind it."""
-    return looks_like_proxy(project.shorten(name), _find_image(project, name)) and not _is_store(project, name)
 
 
 def _is_store(project: Project, name: str) -> bool:

@@ -14,7 +14,6 @@ _STORE_VOLUMES = DECLARED_VOLUMES | {"minio": "/data", "rabbitmq": "/var/lib/rab
 _STORES = frozenset({*_STORE_VOLUMES, "valkey"})
 _VOLUMES = _STORE_VOLUMES | dict.fromkeys(("wordpress", "nextcloud"), "/var/www/html")
 _PROXIES = frozenset({"haproxy", "httpd", "nginx"})
-_OF_PROXIES = _PROXIES | frozenset("caddy envoy gateway ingress openresty proxy swag traefik varnish".split())
 _INFRASTRUCTURE = frozenset({*_STORES, *_PROXIES, "caddy", "elasticsearch", "memcached", "traefik"})
 _OF_STORES = re.compile(
     r"^(?:[a-z]*(?:db|sql)|(?:postgres|mongo|elastic|sqlite|redis)[a-z]*|database|store|storage|queue|broker|[a-z]*mq"
@@ -101,11 +100,6 @@ def looks_single(service: str, image: str) -> bool:
 def looks_stateful(service: str, image: str) -> bool:
     """Guess whether a program keeps state of its own, although it is no database."""
     return not _WITH_STATE.isdisjoint(_list_words(service, name_image(image)))
-
-
-def looks_like_proxy(service: str, image: str) -> bool:
-    """Guess whether visitors of other services pass through this one."""
-    return not _OF_PROXIES.isdisjoint(_list_words(service, name_image(image)))
 
 
 def looks_one_off(service: str) -> bool:

@@ -12,11 +12,11 @@ from ..state.specs.backups import Keep
 from ..state.specs.containers import Mount
 from ..state.specs.directories import overlap
 from ..state.specs.privileges import privileges_of
-from ..state.specs.volumes import name_of, staying_mounts
+from ..state.specs.volumes import name_of, staying_mounts, written_mounts
 from .advice import Cost, Proposal, Remedy, measure_harm
 from .copies import list_copied_services
 from .events import find_backups
-from .guesses import has_data, is_rebuilt, may_migrate, may_run_twice, passes_visitors
+from .guesses import has_data, is_rebuilt, may_migrate, may_run_twice
 from .known_images import is_cache, is_postgres
 from .one_offs import states_restart
 from .overrides import (
@@ -196,10 +196,11 @@ class _Losses:
         with_restore = proposal.moves and proposal.remedy != "standbys"
         backups = [(data, self._complete_backup(data, with_restore=with_restore)) for data in kept]
         costs = [cost for data, settings in backups for cost in self._list_costs(data, settings)]
-        pausing = [data for data, settings in backups if "pause" in settings.get("backup", ())]
-        paused = [_list_users(self._project, data) for data in pausing]
+        pausing = [data for data, settings in backups if "password" in settings.get("backup", ())]
+        users = [name for data in pausing for name in _list_users(self._project, data)]
+        paused = [name for name in users if written_mounts(self._project.specs[name])]
         configured = self._configure(proposal, [*others, *backups])
-        return replace(configured, costs=frozenset(costs), paused=tuple([name for users in paused for name in users]))
+        return replace(configured, costs=frozenset(costs), paused=tuple(paused))
 
     def _complete_backup(self, data: DataVerdict, *, with_restore: bool) -> Document:
         """Return the settings that a volume lacks for a recent backup on another machine."""
@@ -207,8 +208,7 @@ class _Losses:
         known = find_backups(project).get(data.volume)
         backup: Document = {} if data.has_backup else {"to": REQUIRED[DESTINATION]}
         if known is None:
-            has_proxy = any(passes_visitors(project, name) for name in _list_users(project, data))
-            backup |= {"password": REQUIRED[PASSWORD]} | ({} if has_proxy else {"pause": True})
+            backup |= {"password": REQUIRED[PASSWORD]}
         backup |= {} if known and known.schedule else {"schedule": _HOURLY}
         backup |= {"keep": KEEP} if backup and (known is None or known.keep == Keep()) else {}
         restore = {"on_loss": "restore"} if with_restore and not (known and known.restore_after_s is not None) else {}
@@ -219,7 +219,6 @@ class _Losses:
         applies: dict[Cost, bool] = {
             "destination": "to" in backup,
             "hourly": "schedule" in backup,
-            "unpaused": "password" in backup and "pause" not in backup,
             "keep": "keep" in backup,
             "pruning": "keep" in backup and "to" not in backup,
             "restore": "on_loss" in settings,

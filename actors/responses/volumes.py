@@ -160,7 +160,9 @@ class VolumeSnapshot(TypedDict):
     is_unsaved: NotRequired[bool]
     """Redis could not be made to save first, so its latest keys may be missing."""
     no_copy_reason: NotRequired[str]
-    """Why no local copy could be made, so that the services were paused during the upload."""
+    """Why no local copy could be made, so that the services were paused during the upload, or not at all."""
+    is_unpaused: NotRequired[bool]
+    """The services kept writing because of `no_copy_reason`, so the backup may be inconsistent."""
     follows_repair: NotRequired[bool]
     """The repository had lost data. This backup is complete, but earlier ones may not be."""
 

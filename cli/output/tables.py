@@ -139,6 +139,8 @@ def _backed_up_data(backup: Answer) -> str:
         return "replaced by a restore"
     if backup.get("lacks"):
         return "incomplete"
+    if backup.get("is_unpaused"):
+        return "not paused"
     if "release" in backup:
         return f"before release {backup['release']}"
     return "last of earlier data" if backup.get("ends_history") else ""

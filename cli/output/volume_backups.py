@@ -59,14 +59,15 @@ def _describe_schedule(name: str, backups: Answer, *, has_settings: bool) -> str
 def _list_warnings(shown: Answer) -> Iterator[str]:
     """Yield what was wrong with the last backup, although it was stored."""
     if shown["results"] and (lacks := shown["results"][0].get("lacks")):
-        yield f"The last backup is incomplete: it lacks {some(lacks, 'path')}. `raftyard status` says what to change."
+        yield f"The last backup is incomplete: it lacks {some(lacks, 'path')}. Make another one."
     last: Answer = shown["results"][0] if shown["results"] else {}
     if last.get("is_unsaved"):
         yield "Redis could not be made to save before the last backup. `raftyard status` says what to set."
     elif last.get("is_empty") and not last["is_replaced"]:
         yield "The last backup is empty. `raftyard status` says what to check."
     if reason := last.get("no_copy_reason"):
-        yield f"The last backup paused its services during the upload, because it could not make a local copy: {reason}"
+        how = "did not pause its services" if last.get("is_unpaused") else "paused its services during the upload"
+        yield f"The last backup {how}, because it could not make a local copy: {reason}"
     if last.get("follows_repair"):
         yield "The repository had lost data. The last backup is complete, but earlier ones may not be."
     if shown.get("cleanup_problem"):

@@ -86,8 +86,6 @@ def _describe_backups(advice: Advice, names: str, them: str) -> Iterator[str]:
     yield f"Back up {names} {'hourly' if 'hourly' in costs else 'to another machine'}{restore}."
     if advice.service in advice.proposal.paused:
         yield f"Each backup pauses {them} briefly."
-    if "unpaused" in costs:
-        yield "A proxy is not paused, so the files that it mounts may be saved at different moments."
     if "keep" in costs:
         *others, last = [f"{count} {period}" for period, count in KEEP.items()]
         earlier = ", also of the existing ones" if "pruning" in costs else ""

@@ -49,6 +49,7 @@ def start(runtime: Runtime, task: int, command: str, **more: Any) -> str:
 
 def task(kind: str, to: object, *, is_first: bool = True, snapshot: str = "", **settings: Any) -> BackupTask:
     of_task = "ssh_key", "creates_key", "accepts_loss", "anonymous", "cluster", "release", "kept_snapshots"
+    of_task += "may_pause", "mounts"
     own = {name: settings.pop(name) for name in of_task if name in settings}
     control = settings.pop("control", None) or BackupControl()
     backup = VolumeBackup(**({"volume": "data", "to": str(to), "password": f"{PASSWORD}\n"} | settings))

@@ -174,6 +174,16 @@ def test_without_room_the_volume_itself_is_uploaded(volume: Volume, disk: Path, 
     assert not [*disk.iterdir()]
 
 
+def test_a_volume_without_a_database_is_never_paused_for_its_upload(volume: Volume) -> None:
+    with_copy, without_copy = BackupControl(), BackupControl()
+    first = volume.run("backup", may_pause=True, control=with_copy)[-1]
+    volume.forbid_copies()
+    second = volume.run("backup", may_pause=True, control=without_copy)[-1]
+
+    assert (with_copy.pauses.begun, first.is_unpaused) == (1, False)
+    assert (without_copy.pauses.begun, second.is_unpaused, "not permitted" in second.no_copy_reason) == (0, True, True)
+
+
 @pytest.mark.parametrize("variable", ["TMPDIR", "RESTIC_CACHE_DIR"])
 def test_a_full_local_disk_deletes_no_backup(volume: Volume, disk: Path, variable: str) -> None:
     for _ in range(2):

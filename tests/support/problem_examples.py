@@ -226,7 +226,7 @@ EXAMPLES = {
     "The latest backup of shop_data failed its weekly check.": problem(
         "backup-broken", **BACKUP, reason="Wrong password."
     ),
-    "Backups of data lack /data/db, which the image of db keeps in an anonymous volume.": problem(
+    "The last backup of data lacks /data/db, which is in an anonymous volume.": problem(
         "backup-incomplete", service="db", volume="data", paths="/data/db"
     ),
     "db keeps its database in an anonymous volume at /data/db, which backups of data lack.": problem(
@@ -237,10 +237,13 @@ EXAMPLES = {
         "backup-unsaved", service="db", volume="data"
     ),
     "Backups of data may be damaged, because it holds a database that is not paused for them.": problem(
-        "backup-not-paused", volume="data", advice="Remove `pause: false`."
+        "backup-not-paused", volume="data"
     ),
     "The repository of data has lost data, so earlier backups may be damaged.": problem(
         "repository-lost-data", service="db", owners="data", to="/mnt/backups"
+    ),
+    "The last backup of data may be inconsistent, because its services were not paused.": problem(
+        "backup-without-pause", service="db", volume="data", why="the disk has too few free inodes"
     ),
     "The last backup of data paused its services during the upload.": problem(
         "backup-without-copy", service="db", volume="data", why="the disk has too few free inodes"

@@ -12,7 +12,7 @@ from ...state.specs.databases.backups import find_data_mount
 from ...state.specs.databases.images import REDIS, find_database
 from ...state.specs.directories import normalized
 from ...state.tables.volume_backups import BackupRecord
-from ...state.values.volume_backups import EMPTY, AnonymousPath
+from ...state.values.volume_backups import EMPTY, AnonymousPath, is_enclosed
 from ...state.volumes.backed_up import BackedUp
 
 
@@ -21,14 +21,13 @@ def find_gaps(state: ClusterState, backed_up: tuple[BackedUp, ...]) -> Iterator[
     records, reported = state.volumes.backups(), set[str]()
     for backup in backed_up:
         record = records.get(backup.volume)
-        anonymous = [path for path in state.volumes.anonymous_paths(backup.volume) if _may_have_files(path, record)]
-        gaps = [
-            *_find_hidden_data(backup.volume, anonymous),
-            *_find_misplaced_databases(state, backup.volume, anonymous),
-        ]
+        newest = None if record is None else record.newest
+        gaps = list(_find_misplaced_databases(state, backup.volume, _list_left_out(state, backup.volume, record)))
+        if newest is not None and newest.lacks:
+            paths = " and ".join(newest.lacks)
+            gaps.append(problem("backup-incomplete", service=backup.service, volume=backup.volume, paths=paths))
         yield from gaps
         reported.update(state.volumes.services_with(backup.volume))
-        newest = None if record is None else record.newest
         if newest is None or gaps or not state.volumes.is_in_use(backup.volume):
             continue
         if newest.is_unsaved:
@@ -49,18 +48,12 @@ def _find_unpaused_databases(state: ClusterState) -> Iterator[ProblemView]:
             yield from unpaused_problems([service.spec])
 
 
-def _may_have_files(path: AnonymousPath, record: BackupRecord | None) -> bool:
-    """Check whether an anonymous volume may contain files. It is assumed to, until a backup has found it empty."""
-    return record is None or path not in record.empty
-
-
-def _find_hidden_data(volume: str, anonymous: list[AnonymousPath]) -> Iterator[ProblemView]:
-    paths: dict[str, list[str]] = {}
-    for path in anonymous:
-        if path.is_below:
-            paths.setdefault(path.service, []).append(path.path)
-    for service, hidden in paths.items():
-        yield problem("backup-incomplete", service=service, volume=volume, paths=" and ".join(hidden))
+def _list_left_out(state: ClusterState, volume: str, record: BackupRecord | None) -> list[AnonymousPath]:
+    """List the anonymous volumes that may have files, and are not part of a volume's backups. They are assumed to have
+    files until a backup has found them empty."""
+    mounts = state.volumes.replica_mounts(volume)
+    paths = [path for path in state.volumes.anonymous_paths(volume) if record is None or path not in record.empty]
+    return [path for path in paths if not is_enclosed(path, mounts)]
 
 
 def _find_misplaced_databases(
@@ -69,7 +62,7 @@ def _find_misplaced_databases(
     """Find databases that do not write to the path at which the backed-up volume is mounted."""
     for path in anonymous:
         service = state.service(path.service)
-        mount = None if service is None or path.is_below else find_data_mount(service.spec, [path.path])
+        mount = None if service is None else find_data_mount(service.spec, [path.path])
         if mount is not None and not mount.source and normalized(mount.target) == normalized(path.path):
             yield problem("database-not-backed-up", service=path.service, volume=volume, path=path.path)
 

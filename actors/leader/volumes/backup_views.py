@@ -155,6 +155,8 @@ def _snapshots(record: BackupRecord, zone: str, wall_ms: int | None) -> list[Vol
             view["is_unsaved"] = True
         if snapshot.no_copy_reason:
             view["no_copy_reason"] = snapshot.no_copy_reason
+        if snapshot.is_unpaused:
+            view["is_unpaused"] = True
         if snapshot.follows_repair:
             view["follows_repair"] = True
         views.append(view)
@@ -227,10 +229,9 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
         if record.repeated_jobs and wall_ms - record.restored_ms < NOTIFIED_S * 1_000:
             jobs = some(record.repeated_jobs, "job")
             yield problem("jobs-repeated", jobs=jobs, volume=backup.volume, time_ms=record.restored_ms)
-        if newest is not None and newest.no_copy_reason and backup.settings.pause:
-            yield problem(
-                "backup-without-copy", service=backup.service, volume=backup.volume, why=newest.no_copy_reason
-            )
+        if newest is not None and newest.no_copy_reason and not backup.settings.never_pause:
+            kind = "backup-without-pause" if newest.is_unpaused else "backup-without-copy"
+            yield problem(kind, service=backup.service, volume=backup.volume, why=newest.no_copy_reason)
         if record.check_problem:
             reason = sentence(record.check_problem)
             yield problem("backup-broken", service=backup.service, volume=backup.volume, reason=reason)

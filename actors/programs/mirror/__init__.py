@@ -8,5 +8,8 @@ to the other host.
 #   records.py     what they tell each other
 #   sender.py      finds what has changed; large_files.py   the same for the parts of large files
 #   receiver.py    makes the other directory equal
-#   local_copy.py  joins the two on one host, for a backup
+# For a backup:
+#   local_copy.py   joins the two on one host
+#   last_backup.py  knows which files need no copy; copy_sender.py   sends placeholders for them
+#   watcher.py      finds out what a round has to examine; file_events.py   asks the kernel
 """

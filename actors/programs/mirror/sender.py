@@ -67,7 +67,7 @@ class Sender:
                         continue
                     inner = self._open(entry.name, folder, os.O_DIRECTORY)
                 except OSError as error:
-                    _check_gone(error)
+                    check_gone(error)
                     continue
                 try:
                     total += self._size(inner, links)
@@ -101,7 +101,7 @@ class Sender:
         self._is_settled = True
 
     def _directory(self, folder: int, path: str) -> None:
-        before: dict[str, Mark] = marshal.loads(self._before[path]) if path in self._before else {}
+        before = self._marks_before(path)
         now: dict[str, Mark] = {}
         with os.scandir(folder) as entries:
             found = sorted(entries, key=os.DirEntry.inode)  # On disk, this is faster.
@@ -115,14 +115,29 @@ class Sender:
                 self._read_ahead(
                     folder, [neighbour for neighbour in found[number : number + _AHEAD] if neighbour.name not in before]
                 )
-            try:
-                now[name] = self._entry(folder, path, entry, before.get(name))
-            except OSError as error:
-                _check_gone(error)
-                self._links.pop(entry.inode(), None)
-                if name in before:
-                    self._write(named(b"x", name))
-        self._now[path] = marshal.dumps(now)
+            if mark := self._examine(folder, path, name, before.get(name)):
+                now[name] = mark
+        self._record(path, now)
+
+    def _marks_before(self, path: str) -> dict[str, Mark]:
+        return marshal.loads(self._before[path]) if path in self._before else {}
+
+    def _record(self, path: str, marks: dict[str, Mark]) -> None:
+        self._now[path] = marshal.dumps(marks)
+
+    def _examine(self, folder: int, path: str, name: str, before: Mark | None) -> Mark | None:
+        """Send what has changed about a name, and return its mark, or None if it no longer exists."""
+        found = None
+        try:
+            found = os.lstat(name, dir_fd=folder)
+            return self._entry(folder, path, name, found, before)
+        except OSError as error:
+            check_gone(error)
+        if found is not None:
+            self._links.pop(found.st_ino, None)
+        if before is not None:
+            self._write(named(b"x", name))
+        return None
 
     def _read_ahead(self, folder: int, entries: list[os.DirEntry[str]]) -> None:
         """Have the disk read the beginnings of these files together, instead of waiting for each in turn."""
@@ -138,9 +153,7 @@ class Sender:
     def _open(self, name: str, folder: int, flags: int = os.O_NONBLOCK) -> int:
         return os.open(name, os.O_RDONLY | os.O_NOFOLLOW | flags, dir_fd=folder)
 
-    def _entry(self, folder: int, path: str, entry: os.DirEntry[str], before: Mark | None) -> Mark:
-        name = entry.name
-        found = entry.stat(follow_symlinks=False)
+    def _entry(self, folder: int, path: str, name: str, found: os.stat_result, before: Mark | None) -> Mark:
         inode, changed_ns = found.st_ino, found.st_ctime_ns
         if stat.S_ISDIR(found.st_mode):
             inner = self._open(name, folder, os.O_DIRECTORY)
@@ -199,6 +212,7 @@ class Sender:
             self._write(named(b"n", name) + attributes + SIZE.pack(found.st_rdev))
 
 
-def _check_gone(error: OSError) -> None:
+def check_gone(error: OSError) -> None:
+    """Raise an error again, unless it only means that an entry has disappeared."""
     if error.errno not in _GONE:
         raise error

@@ -84,6 +84,8 @@ class BackupJobs:
             redis=job.redis,
             project_name=job.project_name,
             follows_restore=job.follows_restore,
+            may_pause=job.may_pause,
+            mounts=job.mounts,
             control=control,
         )
         new = _Attempt(cluster, job, task)

@@ -17,6 +17,7 @@ from ...runtimes.interface import (
 )
 from ...runtimes.resource_names import names_in_cluster
 from ...runtimes.simulated.runtime import SimulatedEngine
+from ...state.specs.volumes import name_of, of_slot, written_mounts
 from ...system import Context
 from ...units import NS_PER_S
 from ..engine_messages import CallResult, RunReplicas
@@ -87,7 +88,10 @@ class EngineVolumes:
     def find_pause(self, wanted: DesiredReplica) -> str:
         """Name the volume for whose backup a replica is paused now. Empty if it is not."""
         paused = self._backups.list_paused(wanted.key.cluster) if self._backups else []
-        return next((volume for volume in paused if volume in volumes_of_replica(wanted)), "")
+        if not paused:
+            return ""
+        written = tuple([name_of(mount, wanted.stack) for mount in written_mounts(wanted.spec)])
+        return next((volume for volume in of_slot(written, wanted.slot) if volume in paused), "")
 
     def list_pauses(self, cluster: str) -> dict[str, str]:
         """List the services that are paused now, each with the volume that is being backed up."""

@@ -17,9 +17,10 @@ from threading import Lock
 
 from ...state.values.volume_backups import Snapshot
 from ...storage.durable_files import replace_file
-from ..interface import BackupTask, EngineConflict
+from ..interface import BackupTask, EngineConflict, EngineRefused
 from ..restic import jobs
 from ..restic.local_copy import NoLocalCopy
+from ..restic.nested import NestedVolume
 from ..restic.repository import environment
 from .background import BackgroundCommand
 
@@ -105,6 +106,7 @@ class LocalPlace:
         pause: Callable[[], AbstractContextManager[None]] = nullcontext,
     ) -> None:
         self.data = self.source = str(data.resolve())
+        self.nested: Mapping[str, str] = {}
         self._private = private.resolve()
         self._repository = task.settings.to
         self._prefix: tuple[str, ...] = ()
@@ -133,6 +135,12 @@ class LocalPlace:
 
     def make_room(self, more_mib: int) -> bool:
         return False
+
+    def provide_nested(self, volumes: Sequence[NestedVolume]) -> None:
+        if volumes:
+            raise EngineRefused(
+                f"the backup has an anonymous volume at {volumes[0].path}, which only containers can get"
+            )
 
     def paused(self) -> AbstractContextManager[None]:
         return self._pause()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import partial
 from urllib.parse import quote
 
@@ -43,7 +43,8 @@ def back_up(repository: Repository) -> tuple[Snapshot, ...]:
 def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> None:
     """Add a snapshot of the volume. Raises an error unless the repository has gained a complete one."""
     task, place = repository.task, repository.place
-    history, size, *marks = repository.checked(repository.script(_MEASURE, "measuring the volume", EMPTY)).split()
+    measured = repository.script(_MEASURE, "measuring the volume", EMPTY, place.source, *place.nested.values())
+    history, size, *marks = repository.checked(measured).split()
     if "replaced" in tags and history == EMPTY:
         return
     if task.is_read_only:
@@ -73,6 +74,8 @@ def _describe_task(task: BackupTask) -> list[str]:
         tags.append(output.REPAIRED)
     if task.control.no_copy_reason:
         tags.append(f"{output.NO_COPY}={quote(task.control.no_copy_reason)}")
+    if task.control.no_copy_reason and not task.settings.pause:
+        tags.append(output.UNPAUSED)
     if task.project_name:
         tags.append(f"{output.PROJECT}={quote(task.project_name)}")
     return tags
@@ -81,8 +84,10 @@ def _describe_task(task: BackupTask) -> list[str]:
 def _upload_copy(repository: Repository, tags: tuple[str, ...]) -> Result:
     copy = LocalCopy(repository)
     try:
-        copy.prepare()
-        result = copy.upload(_run_paused(repository, copy.catch_up), tags)
+        with closing(copy):
+            copy.prepare()
+            last_round = _run_paused(repository, copy.catch_up)
+        result = copy.upload(last_round, tags)
         if not output.saved_id(result):
             repository.checked(result._replace(code=1))
     except EngineRefused as error:

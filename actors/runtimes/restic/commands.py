@@ -9,6 +9,7 @@ from typing import NamedTuple, Protocol
 
 from ...state.values.volume_backups import CANCELLED
 from ..interface import BackupControl, BackupTask, EngineRefused
+from .nested import NestedVolume
 
 _WAIT_S = 0.2
 _MEASURE_S = 5.0
@@ -44,11 +45,16 @@ class Place(Protocol):
     source: str
     """The directory with the volume. If that is not `data`, then `data` is an empty directory for a local copy, which
     is deleted with the place."""
+    nested: Mapping[str, str]
+    """`data` and `source` for each anonymous volume below the volume (`nested.py`)."""
 
     def start(self, words: Sequence[str], variables: Mapping[str, str]) -> Command: ...
 
     def make_room(self, more_mib: int) -> bool:
         """Let the volume grow, or return False if it cannot. May raise EngineRefused with the reason instead."""
+
+    def provide_nested(self, volumes: Sequence[NestedVolume]) -> None:
+        """Make sure that these volumes are in `nested`, or raise EngineRefused."""
 
     def paused(self) -> AbstractContextManager[None]:
         """Pause the replicas that use the volume. Raises EngineConflict at the end if one may have run meanwhile."""

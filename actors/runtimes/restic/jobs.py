@@ -62,7 +62,7 @@ def carry_out(
     """See `RuntimeVolumes.back_up`. `open_place` is told whether the place is for a local copy, and may then raise
     NoLocalCopy. `folder` is where the runtime stores its own files. All of its jobs share the lock `creating`, because
     creating a repository twice at once destroys it, and the cluster's backup does not take turns with the others."""
-    if task.kind == "backup" and task.settings.pause:
+    if task.kind == "backup" and task.uses_copy:
         try:
             with open_place(True) as place:
                 install_program(Repository(place, task))

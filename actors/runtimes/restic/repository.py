@@ -9,7 +9,7 @@ import msgspec
 
 from ..interface import BackupTask, EngineConflict, EngineRefused
 from . import output
-from .commands import FINISHING, OPENING, TRANSFER, Limit, Place, Result, TimeIsUp, finish
+from .commands import FINISHING, OPENING, TRANSFER, Command, Limit, Place, Result, TimeIsUp, finish
 
 OLDEST = "0.14"
 STALE_MS = 31 * 60_000
@@ -56,14 +56,18 @@ class Repository:
         """Whether a restic that may have had a lock was interrupted. `_PID_FILE` then keeps its process ID."""
 
     def script(self, text: str, what: str, *words: str, limit: Limit = TRANSFER, secret: str = "") -> Result:
-        """Run a script of the shell, with the place's directories in $DATA and $SOURCE, and `secret` in $SECRET."""
-        variables = self.variables | {"DATA": self.place.data, "SOURCE": self.place.source, "SECRET": secret}
-        text = f"exec 3>&2\n{text}"  # For the errors of ssh, as set_up_ssh.sh explains.
+        """Run a script with `start_script`, and wait for it."""
         try:
-            return finish(self.place.start(("sh", "-c", text, "sh", *words), variables), what, limit, self.task.control)
+            return finish(self.start_script(text, *words, secret=secret), what, limit, self.task.control)
         except TimeIsUp as error:
             last = error.errors.strip().splitlines()[-1:]
             raise EngineRefused(": ".join([str(error), *map(self.reason, last)])) from None
+
+    def start_script(self, text: str, *words: str, secret: str = "") -> Command:
+        """Start a script of the shell, with the place's directory in $DATA, and `secret` in $SECRET."""
+        variables = self.variables | {"DATA": self.place.data, "SECRET": secret}
+        text = f"exec 3>&2\n{text}"  # For the errors of ssh, as set_up_ssh.sh explains.
+        return self.place.start(("sh", "-c", text, "sh", *words), variables)
 
     def restic(self, what: str, *words: str, limit: Limit = TRANSFER) -> Result:
         """Run restic. If another program has locked the repository, and its locks turn out to be stale, run it
@@ -88,9 +92,10 @@ class Repository:
 
     def upload(self, what: str, tags: tuple[str, ...], *options: str, limit: Limit = TRANSFER) -> Result:
         """Run `restic backup`. Its snapshot has yet to be confirmed."""
-        data = self.place.data
-        words = "backup", "--host", self.task.name, "--tag", ",".join(tags), "--exclude", f"{data}/.raftyard-new"
-        return self.restic(what, *words, *options, data, limit=limit)
+        paths = self.place.data, *self.place.nested
+        excluded = [word for path in paths for word in ("--exclude", f"{path}/.raftyard-new")]
+        words = "backup", "--host", self.task.name, "--tag", ",".join(tags), *excluded
+        return self.restic(what, *words, *options, *paths, limit=limit)
 
     def upload_unfinished(self, *options: str) -> Result:
         """Store a snapshot that only serves as the parent of a later one, which has to name it with `--parent`."""

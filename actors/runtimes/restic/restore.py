@@ -1,7 +1,7 @@
 """Replaces the data of a volume by a backup.
 
 First all of the backup arrives beside the data. From then on, files are only renamed, which can be continued without
-the repository.
+the repository. The anonymous volumes below the volume are replaced first, so the volume tells whether all is done.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from ..shell_scripts import read_script
 from . import output
 from .backup import add_snapshot
 from .commands import FINISHING
+from .nested import NESTED, NestedVolume, choose_heirs, read_directories
 from .repository import Repository
 
 SPARE_MIB = 64
@@ -27,25 +28,34 @@ class _Size(msgspec.Struct):
     total_size: int
 
 
-def _free_mib(repository: Repository) -> int | None:
-    """Prepare the volume, and return its free space. Returns None if an earlier attempt has begun to replace the
+def _run_step(repository: Repository, directory: str, what: str, step: str) -> str:
+    return repository.checked(repository.script(_STEPS, what, directory, step, limit=FINISHING))
+
+
+def _free_mib(repository: Repository, directory: str) -> int | None:
+    """Prepare a directory, and return its free space. Returns None if an earlier attempt has begun to replace the
     data."""
-    words = repository.checked(repository.script(_STEPS, "preparing the volume", "begin", limit=FINISHING)).split()
+    words = _run_step(repository, directory, "preparing the volume", "begin").split()
     return None if words == ["replacing"] else int(words[-1])
 
 
 def restore(repository: Repository) -> tuple[Snapshot, ...] | None:
     """Restore a backup, and return all backups of the volume, or None if the repository can no longer be read."""
-    free_mib = _free_mib(repository)
+    data = repository.place.data
+    directories = *repository.place.nested, data
+    free_mib = _free_mib(repository, data)
     if free_mib is not None:
         try:
             _fetch(repository, free_mib)
         except (EngineConflict, EngineRefused):
-            repository.script(_STEPS, "cleaning up", "discard_download", limit=FINISHING)
+            for directory in directories:
+                repository.script(_STEPS, "cleaning up", directory, "discard_download", limit=FINISHING)
             raise
     repository.task.control.is_replacing = True
     try:
-        repository.checked(repository.script(_STEPS, "replacing the data", "replace_data", limit=FINISHING))
+        _run_step(repository, data, "replacing the data", "commit")
+        for directory in directories:
+            _run_step(repository, directory, "replacing the data", "replace_data")
     except EngineRefused as error:
         raise EngineConflict(f"{error}; the data is incomplete until this succeeds") from None
     with suppress(EngineRefused):
@@ -68,13 +78,35 @@ def _fetch(repository: Repository, free_mib: int) -> None:
     if task.control.is_cancelled:
         raise EngineRefused(CANCELLED)
     backup = find_backup(repository)
+    heirs = _provide_nested(repository, backup)
     needed_mib, options = _needs(repository, backup)
     if free_mib <= needed_mib and not repository.place.make_room(needed_mib):
         raise EngineRefused(f"the backup needs {needed_mib} MiB, and the disk of {task.node} has {free_mib} MiB free")
     if not task.accepts_loss:
         _save_present_data(repository)
-    words = backup.id, backup.paths[0], *options
-    repository.checked(repository.script(_STEPS, "the download", "download", *words))
+    downloads = {heir.directory: (stored.directory, "--include", stored.directory) for stored, heir in heirs.items()}
+    others = ("--exclude", NESTED) if read_directories(backup.paths) else ()
+    for directory, words in (downloads | {repository.place.data: (backup.paths[0], *others)}).items():
+        repository.checked(
+            repository.script(_STEPS, "the download", directory, "download", backup.id, *words, *options)
+        )
+
+
+def _provide_nested(repository: Repository, backup: output.Stored) -> dict[NestedVolume, NestedVolume]:
+    """Prepare the anonymous volumes that get files of a backup, and return them by their counterparts in it."""
+    task, place = repository.task, repository.place
+    stored = read_directories(backup.paths)
+    for volume in stored:
+        if not task.accepts_loss and not any(mount.encloses(volume.path) for mount in task.mounts):
+            raise EngineRefused(
+                f"the backup has the files of {volume.service} in {volume.path}, but no service mounts {task.name} "
+                "above that path; mount it as before, or add --accept-loss to restore it without these files"
+            )
+    heirs = choose_heirs(stored, task.mounts)
+    place.provide_nested([*heirs.values()])
+    for directory in place.nested:
+        _free_mib(repository, directory)
+    return heirs
 
 
 def _save_present_data(repository: Repository) -> None:

@@ -1,6 +1,8 @@
 #!/bin/sh
-# The steps that replace the data in $DATA by a backup: restore.sh STEP [ARGUMENT...]
+# The steps that replace the data in a directory by a backup: restore.sh DIRECTORY STEP [ARGUMENT...]
 set -eu
+DATA=$1
+shift
 new=$DATA/.raftyard-new old=$DATA/.raftyard-old moved=$DATA/.raftyard-moved path=$DATA/.raftyard-new/.raftyard-path
 
 # Prints `replacing` if an earlier attempt has begun to replace the data, and otherwise the free space in MiB. An
@@ -48,8 +50,15 @@ move_entries() {
         -exec mv -t "$2" {} +
 }
 
-# Can be repeated after an interruption at any point.
+# From now on, `begin` prints `replacing`, and the downloads are kept.
+commit() {
+    mkdir -p "$old"
+    sync -f "$DATA"
+}
+
+# Can be repeated after an interruption at any point. A directory without a download stays as it is.
 replace_data() {
+    [ -e "$path" ] || [ -e "$moved" ] || return 0
     if [ ! -e "$moved" ]; then
         mkdir -p "$old"
         move_entries "$DATA" "$old"

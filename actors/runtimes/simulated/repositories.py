@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from typing import Protocol
 
 from ...state.values.volume_backups import CANCELLED, Snapshot
 from ...units import NS_PER_MS, ns_from_s
@@ -11,9 +12,16 @@ from ..interface import BackupTask, EngineRefused
 from ..restic import retention
 from ..restic.commands import limit_pause
 from .steps import Step, Steps
-from .volumes import SimulatedVolume
+from .volumes import AnonymousVolumes, SimulatedVolume, copy_nested, restore_nested
 
 CREATING_S = 0.3
+
+
+class VolumeStore(Protocol):
+    """The volumes of an engine."""
+
+    named: dict[str, SimulatedVolume]
+    anonymous: AnonymousVolumes
 
 
 class SimulatedRepositories:
@@ -31,11 +39,11 @@ class SimulatedRepositories:
         self._made = 0
 
     def carry_out(
-        self, task: BackupTask, volumes: dict[str, SimulatedVolume], now_ns: Callable[[], int]
+        self, task: BackupTask, store: VolumeStore, now_ns: Callable[[], int]
     ) -> Steps[tuple[Snapshot, ...] | None]:
-        """See `RuntimeVolumes.back_up`. `volumes` are the engine's volumes."""
-        to = task.settings.to
-        if task.kind == "backup" and task.settings.pause and task.volume in volumes:
+        """See `RuntimeVolumes.back_up`."""
+        to, volumes = task.settings.to, store.named
+        if task.kind == "backup" and task.uses_copy and task.volume in volumes:
             yield from _wait_paused(task, volumes[task.volume], self.takes_s.get(task.kind, 0), now_ns)
         else:
             yield from _wait(task, self.takes_s.get(task.kind, 0), now_ns)
@@ -50,7 +58,7 @@ class SimulatedRepositories:
         if task.kind == "backup":
             if task.volume not in volumes:
                 raise EngineRefused("it has no data yet")
-            self._add(task, volumes[task.volume], now_ns(), is_replaced=False)
+            self._add(task, store, now_ns(), is_replaced=False)
             staying = retention.kept_with_releases([*known], task.settings.keep, task.kept_snapshots)
             staying += retention.select_recent([*known], task.settings.keep, (self.epoch_ns + now_ns()) // NS_PER_MS)
             if not (task.release or task.follows_restore):
@@ -64,16 +72,18 @@ class SimulatedRepositories:
                 return None
             present = volumes.setdefault(task.volume, SimulatedVolume())
             if present.written_ns and not task.accepts_loss:
-                self._add(task, present, now_ns(), is_replaced=True)
+                self._add(task, store, now_ns(), is_replaced=True)
             present.written_ns = dict(found.written_ns)
             present.database = found.database
+            restore_nested(task, found, store.anonymous)
         return None if task.kind == "check" else tuple(known)
 
     def list_backups(self, volume: str) -> list[SimulatedVolume]:
         """List the data of a volume's backups in all repositories."""
         return [data for (_, name), known in self.backups.items() if name == volume for data in known.values()]
 
-    def _add(self, task: BackupTask, data: SimulatedVolume, now_ns: int, *, is_replaced: bool) -> None:
+    def _add(self, task: BackupTask, store: VolumeStore, now_ns: int, *, is_replaced: bool) -> None:
+        data = store.named[task.volume]
         self._made += 1
         data.history = data.history or str(self._made)
         made = Snapshot(
@@ -87,7 +97,8 @@ class SimulatedRepositories:
             release=task.release,
             follows_restore=task.follows_restore,
         )
-        self.backups[task.settings.to, _name_of(task)][made] = data.copy()
+        stored = self.backups[task.settings.to, _name_of(task)][made] = data.copy()
+        stored.nested = copy_nested(task, store.anonymous)
 
 
 def _name_of(task: BackupTask) -> str:

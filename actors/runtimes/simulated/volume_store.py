@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ...messages import VolumeSettings
 from ...state.specs.directories import is_directory
-from ...state.values.volume_backups import Snapshot
+from ...state.values.volume_backups import Snapshot, is_enclosed
 from ..interface import (
     BackupTask,
     DataMount,
@@ -139,9 +139,11 @@ class SimulatedVolumes:
             if self.is_mounted(task.volume):
                 raise EngineConflict(f"{task.volume} is in use")
             self.named.setdefault(task.volume, SimulatedVolume())  # Mounting it creates it.
-        task.control.empty = tuple([volume for volume in task.anonymous if volume.path in self.empty_paths])
+        task.control.empty = tuple(
+            [path for path in task.anonymous if path.path in self.empty_paths or is_enclosed(path, task.mounts)]
+        )
         local = self.local_repositories if task.settings.to.startswith("/") else None
-        return (yield from (local or self.repositories).carry_out(task, self.named, self._now_ns))
+        return (yield from (local or self.repositories).carry_out(task, self, self._now_ns))
 
     def discard(self, names: tuple[str, ...], mark: str) -> Steps[None]:
         yield from ()

@@ -15,9 +15,10 @@ from ..tables.tasks import NO_TASKS
 from ..tables.volume_backups import BackupRecord
 from ..tables.volume_places import anonymous_places, tasks_with
 from ..values.copies import Pool
-from ..values.volume_backups import AnonymousPath, SshKey
+from ..values.volume_backups import AnonymousPath, ReplicaMount, SshKey
 from ..volumes.anonymous_data import list_anonymous_paths
 from ..volumes.backed_up import BackedUp, backed_up
+from ..volumes.backup_users import list_replica_mounts, needs_pause
 from ..volumes.directories import unplaced_directories
 from ..volumes.drains import drained
 from ..volumes.known_data import has_vanished
@@ -43,6 +44,14 @@ class VolumeQueries:
     def anonymous_paths(self, volume: str) -> tuple[AnonymousPath, ...]:
         """List the anonymous volumes of the services that use a volume."""
         return list_anonymous_paths(self._tables, volume)
+
+    def replica_mounts(self, volume: str) -> tuple[ReplicaMount, ...]:
+        """List the mounts of a volume, whose backups include the anonymous volumes below them."""
+        return tuple(list_replica_mounts(self._tables, volume))
+
+    def needs_pause(self, backed_up: BackedUp) -> bool:
+        """Check whether the writers of a volume are paused for its backups."""
+        return needs_pause(self._tables, backed_up)
 
     def redis_servers(self, backed_up: BackedUp) -> tuple[RedisServer, ...]:
         """List the services that have to save before a volume is backed up."""

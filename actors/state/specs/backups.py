@@ -35,12 +35,12 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
     volume: the `source` of its mount. to: a directory of the host, or a repository in restic's notation, such as
     `sftp:backup@10.0.0.9:/srv/backups`. schedule: as for cron services; empty: only on request. before: a command that
     runs in a replica of the service before the copy, for example to write a dump into the volume; it is ended after
-    `before_timeout_s`. pause: replicas that use the volume are paused while the last changes are copied. env: variables
-    for restic, such as the credentials of S3. restore_after_s: after the host with the data has been down for this
-    time, the service continues with the newest backup on another one. None: it waits for its host. project_path: for a
-    directory, its path as written in the Compose file. Its backups can also be found by this path and its stack.
-    never_pause: the user has written `pause: false`. Otherwise, a deployment sets `pause` for a database
-    (`frontdoor/services/backup_settings.py`).
+    `before_timeout_s`. pause: the volume's writers are paused even without a local copy, and then during the upload. A
+    deployment sets it for a database (`frontdoor/services/backup_settings.py`). never_pause: the user has written
+    `pause: false`. With neither, see `volumes/backup_users.py`. env: variables for restic, such as the credentials of
+    S3. restore_after_s: after the host with the data has been down for this time, the service continues with the newest
+    backup on another one. None: it waits for its host. project_path: for a directory, its path as written in the
+    Compose file. Its backups can also be found by this path and its stack.
     """
 
     volume: str

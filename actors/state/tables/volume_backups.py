@@ -86,7 +86,7 @@ class BackupRecord(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     repeated_jobs: tuple[str, ...] = ()
     """The jobs that had to run again after the last restore."""
     empty: tuple[AnonymousPath, ...] = ()
-    """The anonymous volumes of its services that had no files at the last backup."""
+    """The anonymous volumes of its services that had no files which the last backup lacks."""
     cleanup_problem: str = ""
     """Why `keep` could not be applied after the last backup."""
     access: str = ""

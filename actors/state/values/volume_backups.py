@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal
 
 import msgspec
+
+from ..specs.directories import contains
 
 BackupJobKind = Literal["backup", "check", "list", "restore"]
 """check: read and verify all data of the newest backup. list: read which ones the repository contains. restore:
@@ -21,7 +24,8 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     id: restic's snapshot ID. time_ms: since 1970. node: where the data was. size_mib: None if it is not known.
     is_replaced: a restore has replaced this data, so it is only restored again if a user asks for it. history: equal
     for backups of the same directory; it changes when the volume is created again or moves. lacks: the paths below the
-    volume whose files were in anonymous volumes. If there are any, the backup is incomplete.
+    volume whose files were in anonymous volumes, and were left out, as by version 0.9 and earlier. If there are any,
+    the backup is incomplete.
     """
 
     id: str
@@ -36,11 +40,13 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     is_unsaved: bool = False
     """Whether a Redis server could not be made to save before the backup, so that its latest keys may be missing."""
     no_copy_reason: str = ""
-    """Why no local copy could be made, so that the services were paused during the upload."""
+    """Why no local copy could be made, so that the services were paused during the upload, or not at all."""
     follows_repair: bool = False
     """Whether the repository had lost data, which earlier backups may lack."""
     follows_restore: bool = False
     """Whether it was only made because a restore had gone back to an earlier backup."""
+    is_unpaused: bool = False
+    """Whether the services kept writing because of `no_copy_reason`."""
 
     @property
     def is_extra(self) -> bool:
@@ -55,6 +61,27 @@ class AnonymousPath(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     service: str
     path: str
     is_below: bool = False
+
+
+class ReplicaMount(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A replica that mounts a volume with backups at `target`. Its anonymous volumes below that are part of the
+    backups. number: the service's `data_number`. inner: where it mounts something else below `target`."""
+
+    service: str
+    number: int
+    slot: int
+    target: str
+    inner: tuple[str, ...] = ()
+
+    def encloses(self, path: str) -> bool:
+        """Check whether an anonymous volume at this path is below the volume."""
+        is_below = path != self.target and contains(self.target, path)
+        return is_below and not any(contains(other, path) for other in self.inner)
+
+
+def is_enclosed(anonymous: AnonymousPath, mounts: Iterable[ReplicaMount]) -> bool:
+    """Check whether anonymous volumes are below one of these mounts."""
+    return any(mount.service == anonymous.service and mount.encloses(anonymous.path) for mount in mounts)
 
 
 class SshKey(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

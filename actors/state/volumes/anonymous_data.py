@@ -1,8 +1,7 @@
-"""Handles the anonymous volumes of services whose other volumes have backups. No backup contains anonymous volumes.
+"""Handles the anonymous volumes of services whose other volumes have backups.
 
-An image can declare an anonymous volume below the volume that the user has mounted, and keep all its data there. Other
-anonymous volumes stay empty, and must not tie their service to a lost host. Each backup therefore checks whether they
-contain files.
+A backup contains the anonymous volumes below its volume (`backup_users.py`), and checks whether the others have files.
+Only files that no backup has may tie a service to a lost host.
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ def _list_paths(service: Service, volume: str) -> Iterator[AnonymousPath]:
 def bring_empty_volumes(tables: ClusterTables, volume: str, engine: str) -> None:
     """Let services create their anonymous volumes on the engine that now has the data of `volume`.
 
-    This only applies if they were empty at the last backup. Nothing is deleted on the former engine."""
+    This only applies if they were empty, or part of the last backup. Nothing is deleted on the former engine."""
     if volume not in tables.backups or not tables.backups[volume].empty:
         return
     group = connected(tables, volume)
@@ -58,7 +57,7 @@ def bring_empty_volumes(tables: ClusterTables, volume: str, engine: str) -> None
 
 
 def _was_empty(tables: ClusterTables, service: Service, volumes: tuple[str, ...]) -> bool:
-    """Check whether the latest backup of any of these volumes has found the service's anonymous volumes empty."""
+    """Check whether the latest backup of any of these volumes lacks no file of the service's anonymous volumes."""
     records = [tables.backups[name] for name in volumes if name in tables.backups and is_among(name, service.volumes)]
     latest = max(records, key=lambda record: record.newest.time_ms if record.newest else 0)
     are_paths_known = bool(service.volume_paths) or not service.has_volumes

@@ -13,7 +13,7 @@ import pytest
 
 from raftyard.actors.programs.mirror.journal import remove
 from raftyard.actors.programs.mirror.large_files import BLOCK, LARGE, MIN_SHARED, LargeFiles
-from raftyard.actors.programs.mirror.local_copy import read_listing
+from raftyard.actors.programs.mirror.last_backup import read_listing
 from raftyard.actors.programs.mirror.receiver import NoRoom, Receiver
 from raftyard.actors.programs.mirror.records import SIZE
 from raftyard.actors.programs.mirror.sender import Sender
@@ -273,7 +273,7 @@ def test_the_change_times_of_a_released_backup_are_read(tmp_path, monkeypatch) -
         '"atime":"1970-01-01T00:00:02.000000007Z","ctime":"1970-01-01T00:00:09Z","struct_type":"node"}\n'
     )
     monkeypatch.chdir(tmp_path)
-    assert [*read_listing("/data")] == [(("./a/b", 3, 1_500_000_000), 2_000_000_007)]
+    assert [*read_listing()] == [(("/data/a/b", 3, 1_500_000_000), 2_000_000_007)]
 
 
 @pytest.mark.slow

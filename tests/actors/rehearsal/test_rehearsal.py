@@ -338,7 +338,7 @@ def test_no_advice_lets_an_old_version_return_to_data_that_may_be_migrated() -> 
     }
 
 
-def test_backups_are_pruned_pause_no_proxy_and_leave_out_a_cache_that_saves_nothing() -> None:
+def test_backups_are_pruned_and_leave_out_a_cache_that_saves_nothing() -> None:
     text = """
     services:
       front: {image: caddy, volumes: ['tls:/data:ro']}
@@ -350,7 +350,7 @@ def test_backups_are_pruned_pause_no_proxy_and_leave_out_a_cache_that_saves_noth
     report = rehearse(text, "lose", with_advice=True)
     tls, queue, cache = (report.override["volumes"][name]["x-raftyard"] for name in ("tls", "queue", "cache"))
     assert cache == {"anywhere": True}
-    assert "pause" not in tls["backup"] and queue["backup"]["pause"]
+    assert {name for one in report.advice for name in one.proposal.paused} == {"shop_renew", "shop_queue"}
     assert tls["backup"]["keep"] == queue["backup"]["keep"] == {"hourly": 24, "daily": 7, "weekly": 4}
     assert [one.service for one in report.advice if "cache" in one.proposal.costs] == ["shop_queue"]
 

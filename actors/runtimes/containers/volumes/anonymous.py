@@ -77,14 +77,8 @@ class SlotVolumes:
         return [path for path in sorted(paths) if is_unmounted_data(wanted.spec, path)]
 
     def _labels(self, wanted: DesiredReplica, mount: Mount) -> dict[str, str]:
-        return {
-            SLOT_LABEL: mount.target,
-            f"{LABEL}home": self._home,
-            f"{LABEL}cluster": wanted.key.cluster,
-            f"{LABEL}service": wanted.service,
-            f"{LABEL}number": str(wanted.number),
-            f"{LABEL}slot": str(wanted.slot),
-        }
+        owner = self._home, wanted.key.cluster, str(wanted.number), wanted.service, str(wanted.slot), mount.target
+        return label_slot_volume(owner)
 
     def of_slot(self, cluster: str, service: str, slot: int) -> tuple[str, ...]:
         """List the names of a slot's anonymous volumes."""
@@ -137,6 +131,12 @@ def remove_slot_volumes(api: EngineApi, home: str) -> None:
     """Remove the anonymous volumes of an installation that no longer has replicas."""
     volumes = SlotVolumes(api, home)
     volumes.remove([volume.name for volume in volumes.unused()])
+
+
+def label_slot_volume(owner: tuple[str, str, str, str, str, str]) -> dict[str, str]:
+    """Return the labels of an anonymous volume. `owner` is as for `name_of_slot_volume`."""
+    names = [f"{LABEL}{part}" for part in ("home", "cluster", "number", "service", "slot")]
+    return dict(zip([*names, SLOT_LABEL], owner, strict=True))
 
 
 def name_here(labels: Mapping[str, str], name: str) -> str:

@@ -11,6 +11,7 @@ from typing import Any
 from ....state.specs.directories import is_directory
 from ...interface import BackupTask
 from ...restic.commands import TRANSFER
+from ...restic.nested import NESTED, NestedVolume
 from ...restic.repository import environment
 from ..attached_program import PYTHON
 from ..client.api import EngineApi
@@ -20,8 +21,11 @@ from ..helper_containers import list_python_binds, machine_program, machine_pyth
 DATA = "/data"
 SOURCE = "/source"
 """Where the volume is if DATA is its local copy."""
+_NESTED_SOURCES = "/sources"
 REPOSITORY = "/raftyard"
 _CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL", "MKNOD", "SETFCAP")
+_TO_WATCH = ("SYS_ADMIN", "LEASE")
+"""The capabilities of `programs/mirror/watcher.py`."""
 _PATH = "/opt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 _EVERYWHERE = ("/etc/passwd", "/etc/ssl")
 _OF_DISTRIBUTIONS = ("/etc/pki", "/etc/ca-certificates", "/var/lib/ca-certificates", "/etc/crypto-policies")
@@ -31,9 +35,17 @@ _CERTIFICATES = ("SSL_CERT_FILE", "SSL_CERT_DIR", "RESTIC_CACERT")
 _STOP_S = 3.0
 
 
-def body_for(task: BackupTask, labels: Mapping[str, str], *, is_remote: bool, has_copy: bool) -> dict[str, Any]:
-    """A container that waits for commands. `is_remote`: the engine is on another machine, whose files are unknown.
-    `has_copy`: DATA is an anonymous volume for a local copy, which is removed with the container."""
+def locate_nested(volume: NestedVolume, *, has_copy: bool) -> str:
+    """Return where the container has an anonymous volume below the task's volume."""
+    return _NESTED_SOURCES + volume.directory if has_copy else volume.directory
+
+
+def body_for(
+    task: BackupTask, nested: Mapping[NestedVolume, str], *, is_remote: bool, has_copy: bool
+) -> dict[str, Any]:
+    """A container that waits for commands. `nested`: the names of the anonymous volumes below the task's volume.
+    `is_remote`: the engine is on another machine, whose files are unknown. `has_copy`: DATA and NESTED are anonymous
+    volumes for a local copy, which are removed with the container."""
     to = task.settings.to
     is_folder = to.startswith("/")
     # The cache can be large, so it is not in memory.
@@ -45,15 +57,18 @@ def body_for(task: BackupTask, labels: Mapping[str, str], *, is_remote: bool, ha
         binds.append(f"{Path(restic).resolve()}:/opt/bin/restic:ro")
     if task.kind in ("backup", "restore"):
         # Without `nocopy`, an empty volume would get the owner and mode of the image's directory.
-        options = ["ro" if task.kind == "backup" else "rw", *(() if is_directory(task.volume) else ("nocopy",))]
+        access = "ro" if task.kind == "backup" else "rw"
+        options = [access, *(() if is_directory(task.volume) else ("nocopy",))]
         binds.append(f"{task.volume}:{SOURCE if has_copy else DATA}:{','.join(options)}")
+        binds += [f"{name}:{locate_nested(one, has_copy=has_copy)}:{access},nocopy" for one, name in nested.items()]
     variables["PYTHON"] = PYTHON if is_remote else machine_python()
     if task.kind in ("backup", "restore") and not is_remote:
         binds += list_python_binds()
     command = ("sleep", f"{2 * TRANSFER.total_s:.0f}")
-    body = machine_program(command, labels=labels, binds=binds, capabilities=_CAPABILITIES, network="host")
+    capabilities = (*_CAPABILITIES, *_TO_WATCH) if has_copy else _CAPABILITIES
+    body = machine_program(command, binds=binds, capabilities=capabilities, network="host")
     body["Env"] = [f"{name}={value}" for name, value in variables.items()]
-    body["Volumes"] = {"/var/cache": {}, DATA: {}} if has_copy else {"/var/cache": {}}
+    body["Volumes"] = {"/var/cache": {}, DATA: {}, NESTED: {}} if has_copy else {"/var/cache": {}}
     body["HostConfig"]["Tmpfs"] = {"/run": "exec", "/root": "mode=700"}
     return body
 

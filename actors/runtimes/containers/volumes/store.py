@@ -11,7 +11,7 @@ from ....messages import VolumeSettings
 from ....state.specs.containers import Mount
 from ....state.specs.directories import is_directory
 from ....state.specs.service import ServiceSpec
-from ....state.values.volume_backups import AnonymousPath, Snapshot
+from ....state.values.volume_backups import Snapshot
 from ...host_directories import check_directory, directory_state
 from ...interface import BackupTask, DataMount, DirectoryState, NamedVolume, SlotData, VolumeWriter
 from ...mirror_program import MirrorProgram
@@ -81,15 +81,7 @@ class ContainerVolumes:
             to = self._permitted(spec).volumes[0].source
         task = msgspec.structs.replace(task, settings=msgspec.structs.replace(task.settings, to=to))
         with refusing(self._api):
-            if task.kind in ("backup", "restore"):
-                task.control.empty = tuple([path for path in task.anonymous if self._is_empty(task.cluster, path)])
             return self.backups.run(task)
-
-    def _is_empty(self, cluster: str, anonymous: AnonymousPath) -> bool:
-        """Check whether the anonymous volumes at a path are empty. If there are none on this engine, return False,
-        because another engine may have the data."""
-        names = self.slots.at_path(cluster, anonymous.service, anonymous.path)
-        return bool(names) and self.backups.are_empty(names)
 
     def _make_room(self, name: str, more_mib: int) -> bool:
         pooled = None if is_directory(name) else self._pools.volumes_if_any()

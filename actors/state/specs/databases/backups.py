@@ -60,7 +60,7 @@ def list_unpaused_databases(specs: Sequence[ServiceSpec]) -> list[VolumeBackup]:
     """List the backups of a stack that copy a database while it writes. One that has a `before` command is taken to
     be dumped."""
     not_dumped = [spec for spec in specs if not any(backup.before for backup in spec.backups)]
-    unpaused = [backup for spec in specs for backup in spec.backups if not (backup.pause or backup.before)]
+    unpaused = [backup for spec in specs for backup in spec.backups if backup.never_pause and not backup.before]
     return [backup for backup in unpaused if holds_database(backup.volume, not_dumped)]
 
 

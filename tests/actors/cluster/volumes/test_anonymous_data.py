@@ -8,8 +8,10 @@ from protected_volumes import Protected
 from raftyard.actors.requests import ChangeStack, DescribePlan, RemoveVolume, RestoreVolume, RollBackStack, UseVolume
 from raftyard.actors.runtimes.simulated.images import SimulatedRegistry
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
+from raftyard.actors.state.queries.volumes import VolumeQueries
 
 pytestmark = pytest.mark.slow
+PGDATA = "/var/lib/postgresql/data"
 
 
 def declare(yard: Protected, path: str, *, is_empty: bool) -> None:
@@ -18,19 +20,38 @@ def declare(yard: Protected, path: str, *, is_empty: bool) -> None:
         engine.volumes.empty_paths = (path,) if is_empty else ()
 
 
-def test_a_backup_without_the_data_below_it_is_incomplete_and_displaces_no_complete_one() -> None:
-    warning = "Backups of shop_data lack /data/db, which the image of shop_db keeps in an anonymous volume."
+@pytest.mark.parametrize("is_declared", [True, False])
+def test_an_anonymous_volume_below_the_volume_is_restored_with_it_on_another_host(is_declared: bool) -> None:
+    backup = {"backup": {"to": "sftp:nas:/srv", "password": "secret"}, "on_loss": {"restore_after": "2s"}}
+    db = {"image": "postgres", "volumes": ["data:/var/lib/postgresql", *([] if is_declared else [PGDATA])]}
     with Protected() as yard:
-        declare(yard, "/data/db", is_empty=True)
+        if is_declared:
+            declare(yard, PGDATA, is_empty=False)
+        yard.ask(ChangeStack(stack="shop", body={"services": {"db": db}, "volumes": {"data": {"x-raftyard": backup}}}))
+        yard.run(5)
+        assert yard.problems() == []
+        [before] = [data.copy() for data in yard.engines["node_1"].volumes.anonymous.values()]
+        assert "lacks" not in yard.back_up() and yard.problems() == []
+
+        yard.engines["node_1"].faults = EngineFaults(is_away=True)
+        yard.until(lambda: {*yard.where()} - {"node_1"}, 30)
+
+        [after] = yard.engines[min({*yard.where()} - {"node_1"})].volumes.anonymous.values()
+        assert before.written_ns and after.contains(before)
+
+
+def test_a_backup_of_an_earlier_version_is_incomplete_and_displaces_no_complete_one(monkeypatch) -> None:
+    warning = "The last backup of shop_data lacks /data/db, which is in an anonymous volume."
+    with Protected() as yard:
+        declare(yard, "/data/db", is_empty=False)
         yard.deploy(schedule="", keep={"last": 1})
         yard.run(2)
-        assert yard.problems() == [warning]
         complete = yard.back_up()
-        assert "lacks" not in complete and yard.problems() == []
 
-        declare(yard, "/data/db", is_empty=False)
+        monkeypatch.setattr(VolumeQueries, "replica_mounts", lambda *_: ())  # A leader with 0.9.0 sends none.
         yard.back_up()
         incomplete = yard.back_up()
+        monkeypatch.undo()
         assert incomplete["lacks"] == ["/data/db"] and yard.problems() == [warning]
         assert [backup["id"] for backup in yard.backups()["results"]] == [incomplete["id"], complete["id"]]
 

@@ -12,7 +12,14 @@ from raftyard.actors.errors import InvalidRequest, NotPermitted
 from raftyard.actors.frontdoor.services import backup_settings
 from raftyard.actors.messages import Author
 from raftyard.actors.parsing.specs import read_spec
-from raftyard.actors.requests import ChangeStack, DescribeHealth, DescribeService, DescribeStackDocument
+from raftyard.actors.requests import (
+    BackUpVolume,
+    ChangeStack,
+    DescribeHealth,
+    DescribeService,
+    DescribeStackDocument,
+    ListReplicas,
+)
 from raftyard.actors.state.specs.databases.backups import find_redis_to_save, holds_database, is_unmounted_data
 
 CI = Author(name="ci", stacks=("shop",))
@@ -86,22 +93,39 @@ def test_a_database_is_paused_unless_its_user_opts_out_which_gets_a_warning() ->
 
 
 @pytest.mark.slow
-def test_the_status_warns_of_a_database_without_a_pause_or_a_dump(monkeypatch: pytest.MonkeyPatch) -> None:
-    def list_advice() -> list[str]:
-        problems = yard.ask(DescribeHealth())["problems"]
-        return [one["reason"].partition(". ")[2] for one in problems if one["kind"] == "backup-not-paused"]
-
+def test_the_status_warns_of_a_database_without_a_pause_or_a_dump() -> None:
     with Protected() as yard:
-        with monkeypatch.context() as older_version:
-            older_version.setattr(backup_settings, "holds_database", lambda *_: False)
-            deploy(yard, shop())
-        assert list_advice() == ["Deploy it again, which turns the pause on."]
-        deploy(yard, shop())
-        assert list_advice() == []
-        deploy(yard, shop(pause=False))
-        assert list_advice() == ["Remove `pause: false`."]
-        deploy(yard, shop(pause=False, before="pg_dump"))
-        assert list_advice() == []
+        for settings, warns in (({}, False), ({"pause": False}, True), ({"pause": False, "before": "pg_dump"}, False)):
+            deploy(yard, shop(**settings))
+            kinds = [problem["kind"] for problem in yard.ask(DescribeHealth())["problems"]]
+            assert ("backup-not-paused" in kinds) == warns
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("image", "mount", "settings", "is_paused"),
+    [
+        ("app", {}, {}, True),
+        ("app", {"x-raftyard": {"shared": True}}, {}, True),
+        ("app", {}, {"pause": False}, False),
+        ("app", {}, {"before": "dump"}, False),
+        ("app", {}, {"before": "dump", "pause": True}, True),
+        ("postgres", {"target": PGDATA}, {"before": "dump"}, True),
+        ("postgres", {"target": PGDATA}, {"pause": False}, False),
+    ],
+)
+def test_writers_are_paused_even_if_no_deployment_has_said_so(monkeypatch, image, mount, settings, is_paused) -> None:
+    monkeypatch.setattr(backup_settings, "holds_database", lambda *_: False)  # As in a stack of version 0.6.
+    db = {"image": image, "volumes": [{"type": "volume", "source": "data", "target": "/files"} | mount]}
+    reader = {"image": "nginx", "volumes": ["data:/files:ro"]}
+    with Protected() as yard:
+        deploy(yard, shop(others={"db": db, "reader": reader}, service="db", **settings))
+        yard.run(5)
+        yard.repositories.takes_s["backup"] = 5
+        yard.ask(BackUpVolume(volume="shop_data"))
+        yard.run(3)
+        rows = yard.ask(ListReplicas(stack="shop"))["results"]
+        assert [row["service"] for row in rows if row["status"].endswith("(paused)")] == ["shop_db"] * is_paused
 
 
 @pytest.mark.slow

@@ -8,6 +8,7 @@ from protected_volumes import Protected
 from raftyard.actors.leader.volumes.restore_choice import choose_backup
 from raftyard.actors.requests import RestoreVolume
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
+from raftyard.actors.state.queries.volumes import VolumeQueries
 from raftyard.actors.state.specs.backups import VolumeBackup
 from raftyard.actors.state.tables.volume_backups import BackupRecord
 from raftyard.actors.state.values.volume_backups import EMPTY, Snapshot
@@ -38,7 +39,8 @@ def test_a_complete_backup_only_wins_while_it_is_recent(schedule, by_hours, chos
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_automatic", [False, True])
-def test_the_first_of_nine_does_not_win(is_automatic: bool) -> None:
+def test_the_first_of_nine_does_not_win(is_automatic: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(VolumeQueries, "replica_mounts", lambda *_: ())  # A leader with 0.9.0 sends none.
     with Protected() as yard:
         for engine in yard.engines.values():
             engine.images.with_volumes, engine.images.volume_path = ("postgres",), "/data/logs"
