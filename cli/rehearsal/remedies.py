@@ -52,7 +52,7 @@ def list_manual_steps(report: Report) -> Iterator[str]:
         yield (
             f"{name} keeps {data.mount.target} in an anonymous volume, which cannot be backed up. Copy its data to a "
             "named volume before you mount that there, and rehearse again. The override file leaves this out, because "
-            f"{name} would start empty. See docs/backups.md#incomplete-backups."
+            f"{name} would start empty. See docs/backups.md#anonymous-volumes."
         )
 
 
