@@ -56,6 +56,7 @@ WORKLOADS = {
     "random": Workload(3072, f"update orders set text = {_TEXT} where n = any({_SOME_ROWS})"),
     "resting": Workload(3072, "insert into visits values (now())"),
     "files": Workload(100, "insert into visits values (now())", files=100_000),
+    "uploads": Workload(100, "insert into visits values (now())", files=1_000_000),
 }
 
 
@@ -70,6 +71,7 @@ class Shop:
     def __init__(self, server: Server, folder: Path, workload: Workload) -> None:
         self._environment, self._folder = server.client_environment(), folder
         self._releases = 0
+        self.workload = workload
         self.port = free_ports(1)
         self.release()
         self._sql("create table visits (at timestamp)")
@@ -112,7 +114,7 @@ class Shop:
         migrate |= {"depends_on": {"db": {"condition": "service_healthy"}}}
         web = client | {"entrypoint": ["sh", "-c", _SERVE], "init": True, "ports": [f"{self.port}:80"]}
         web |= {"depends_on": {"migrate": {"condition": "service_completed_successfully"}}, "stop_signal": "SIGTERM"}
-        backup = {"to": str(self._folder / "backups"), "password": "secret", "pause": True, "keep": {"last": 2}}
+        backup = {"to": str(self._folder / "backups"), "password": "secret", "keep": {"last": 2}}
         volumes = {"data": {"x-raftyard": {"backup": backup}}}
         document = {"name": "shop", "services": {"db": db, "migrate": migrate, "web": web}, "volumes": volumes}
         (self._folder / "compose.yaml").write_text(json.dumps(document), encoding="utf-8")
@@ -164,7 +166,7 @@ def measure_step(shop: Shop, name: str, step: Callable[[], None]) -> dict[str, f
     root = subprocess.check_output(["docker", "info", "--format", "{{.DockerRootDir}}"], text=True).strip()
     with (
         repeating(lambda: visit_site(shop.port), 0.1) as visits,
-        repeating(lambda: measure_extra_mib(Path(root, "volumes")), 1.0) as sizes_mib,
+        repeating(lambda: measure_extra_mib(Path(root, "volumes")), 1.0 + shop.workload.files / 50_000) as sizes_mib,
     ):
         time.sleep(10)  # The data changes before the backup, too.
         began_s = time.monotonic()
@@ -201,14 +203,18 @@ def measure_workload(name: str, workload: Workload, runs: int) -> dict[str, Any]
 
 
 def run(options: Options) -> dict[str, Any]:
-    """`--percent 100 --runs 3`: the size of the data, and the number of turns with each workload."""
+    """`--percent 100 --runs 3 --only files,uploads`: the size of the data, the number of turns, and the workloads."""
+    only = str(options.get("only", ",".join(WORKLOADS))).split(",")
+    if not WORKLOADS.keys() >= {*only}:
+        raise UsageError(f"--only takes some of {', '.join(WORKLOADS)}, separated by commas")
     percent, runs = number(options, "percent", 100), number(options, "runs", 3)
     if "RAFTYARD_ENGINES" not in os.environ:
         raise UsageError("this needs an engine: .ci/engines run .venv/bin/python -m benchmarks release_backup")
     os.environ["DOCKER_HOST"] = os.environ["RAFTYARD_TEST_DOCKER"]
     subprocess.run([ROOT / ".ci/engines", "import", os.environ["DOCKER_HOST"], "postgres"], check=True)
     figures: dict[str, Any] = {"runs": runs}
-    for name, workload in WORKLOADS.items():
+    for name in only:
+        workload = WORKLOADS[name]
         scaled = workload._replace(mib=workload.mib * percent // 100, files=workload.files * percent // 100)
         figures[name] = measure_workload(name, scaled, runs)
     return figures
