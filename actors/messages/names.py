@@ -1,4 +1,4 @@
-"""The names of the platform's actors. `protocol/specs.py` has those of the core."""
+"""The names of the platform's actors. `protocol/specs.py` names the actors of the core."""
 
 ARCHIVER = "archiver"
 DOMAIN_PUBLISHER = "domains"

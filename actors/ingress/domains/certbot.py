@@ -111,7 +111,7 @@ class Certbot:
             self._running = None
 
     def _is_foreign(self, certificate: CertificateRecord) -> bool:
-        """Check whether another authority issued a certificate. Those that earlier releases have stored do not name
+        """Check whether another authority issued a certificate. Certificates from earlier releases do not name
         their issuer."""
         return not certificate.pem.startswith(self._mark) if certificate.pem.startswith(_FROM) else self._has_changed
 
