@@ -26,7 +26,7 @@ class Shop:
     """A service with the volume `data`, and an anonymous volume below it."""
 
     def __init__(self, containers: DockerRuntime, folder: Path) -> None:
-        self._containers, self._to = containers, repository_in(folder)
+        self._containers, self.to = containers, repository_in(folder)
         self.mount = WEB
 
     def run(self, script: str) -> list[str]:
@@ -48,7 +48,7 @@ class Shop:
 
     def carry_out(self, kind: str, **settings):
         settings = {"cluster": "0", "anonymous": (BELOW,), "mounts": (self.mount,), "may_pause": True} | settings
-        return self._containers.volumes.back_up(task(kind, self._to, **settings))
+        return self._containers.volumes.back_up(task(kind, self.to, **settings))
 
 
 @pytest.fixture(params=ENGINES)
@@ -66,6 +66,15 @@ def test_a_new_host_gets_the_anonymous_volume_even_for_a_renamed_service(shop: S
     shop.mount = replace(WEB, service="shop_site", number=7)
 
     shop.carry_out("restore", snapshot=made.id)
+
+    assert shop.read() == ["first", "first", "first", "999"]
+
+
+@LONG
+def test_a_backup_of_version_0_10_is_restored(shop: Shop, tmp_path: Path) -> None:
+    shop.to = repository_in(tmp_path / "backups", "recorded_nested_volume.tar.gz")
+
+    shop.carry_out("restore", snapshot=shop.carry_out("list")[-1].id)
 
     assert shop.read() == ["first", "first", "first", "999"]
 

@@ -97,9 +97,9 @@ def serve_changes(root: str, listener: socket.socket) -> None:
     watcher = Watcher(root)
     is_last = False
     while not is_last:
-        ready, _, _ = select.select([watcher, listener], [], [])
+        ready, _, _ = select.select([watcher.fileno(), listener.fileno()], [], [])
         watcher.collect_events()
-        if listener in ready:
+        if listener.fileno() in ready:
             with listener.accept()[0] as connection:
                 is_last = connection.recv(1) == _LAST
                 connection.sendall(marshal.dumps(watcher.take_changes(is_last=is_last)))
