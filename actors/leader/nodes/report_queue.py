@@ -37,7 +37,7 @@ class ReportQueue(Controller):
 
     def on_report(self, report: Report) -> None:
         updates = updates_of(report, self.leader.state)
-        observed = news_in(report, self.leader.state, self.term.first_index)
+        observed = news_in(report, self.leader.state)
         if updates or observed is not None or is_awaited(report, self.leader.state):
             self._waiting[report.node] = msgspec.structs.replace(report, updates=updates, observed=observed)
         else:

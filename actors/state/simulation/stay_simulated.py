@@ -1,5 +1,5 @@
-"""Services from a simulation stay simulated when nodes get a runtime for real replicas, until somebody restarts or
-deploys them.
+"""Services that have run in simulation stay simulated when nodes get a runtime for real replicas, until somebody
+restarts or deploys them.
 
 Otherwise, everything that was tried out would start for real as soon as the server is started with a runtime.
 """
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 def runtimes_changed(tables: ClusterTables, *, was_real: bool, since: int) -> None:
     """Mark the services that stay simulated, after the first node has gained a runtime or the last node has lost it.
-    Services whose last change has a log index up to `since` count as older than this event."""
+    In old log entries, services whose last change has a log index up to `since` count as having run."""
     is_real = tables.nodes.has_real
     if tables.rules < Rules.SIMULATIONS_STAY or is_real == was_real:
         return

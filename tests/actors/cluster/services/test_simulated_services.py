@@ -101,12 +101,38 @@ def test_a_new_service_runs_for_real_even_before_the_nodes_have_reported_their_r
 def test_a_scheduled_service_from_a_simulation_stays_simulated():
     with EngineYard(engines={}) as yard:
         yard.serve("backup", mode="cron", schedule="* * * * *", simulate={"run_s": 1})
+        yard.run(70)
         restart(yard, container=yard.engine)
         yard.run(130)
         assert not yard.engine.starts
         yard.ask(RestartService(service="backup"))
         yard.run(70)
         assert yard.engine.starts
+
+
+def test_a_service_that_has_never_run_in_simulation_runs_for_real():
+    with EngineYard(engines={}) as yard:
+        yard.serve("backup", mode="cron", schedule="* * * * *", simulate={"run_s": 1})
+        restart(yard, container=yard.engine)
+        yard.run(70)
+        assert yard.engine.starts
+
+
+@pytest.mark.parametrize("steps", range(0, 45, 4))
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_crash_just_after_the_first_start_leaves_nothing_simulated(nodes, steps):
+    """The service is in the log before the nodes have reported their runtime."""
+    with EngineYard(nodes=nodes) as yard:
+        answer = yard.later(ChangeService(service="web", body={"image": "web"}, version=0))
+        assert yard.system.run_until(lambda: answer.kept, 5)
+        for _ in range(steps):
+            yard.system.step()
+
+        restart(yard, container=yard.engine)
+
+        yard.run(5)
+        assert runtime(yard) == "container"
+        yard.until_running(1)
 
 
 def test_a_service_that_ran_for_real_does_so_again_after_a_start_without_its_runtime():
