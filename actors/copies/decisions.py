@@ -35,6 +35,10 @@ class PoolFacts(NamedTuple):
     wall_ms: int
     unprotected_ms: int = 0
     """For how long no target has been ready for a failover, as far as this leader knows."""
+    stalled_ms: int = 0
+    """For how long the targets have received nothing during the current step of a handover."""
+    drain_failure: str = ""
+    """Why this leader has started the stack again during the current drain of a source that lacks room."""
 
     @property
     def has_source(self) -> bool:

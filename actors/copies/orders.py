@@ -10,6 +10,9 @@ from ..state.values.copies import Handover
 
 ROUND_S = 10.0
 """The interval between rounds."""
+MAX_LAST_COPY_FAILURES = 3
+"""After this many failures without writers, a source that lacks room is not expected to send its data. The last writes
+can still cost it a snapshot."""
 
 
 class SnapshotId(msgspec.Struct, frozen=True, order=True, array_like=True):
@@ -81,6 +84,10 @@ class PoolStatus(msgspec.Struct, frozen=True, kw_only=True):
     """Why a conversion was given up."""
     shortage: str = ""
     """Why the pool cannot grow."""
+    lacks_room: bool = False
+    """From the source: syncs fail because the disk is too full to keep a snapshot while the stack writes."""
+    failures: int = 0
+    """From the source: how many rounds have failed since it has received its order."""
     lost: tuple[str, ...] = ()
     """From the source: the targets that do not answer."""
     silent_ms: int = 0
@@ -92,3 +99,8 @@ class PoolStatus(msgspec.Struct, frozen=True, kw_only=True):
     """From the source, during a handover: none of the stack's replicas runs, and none will start."""
     awaits_source: bool = False
     """From a target: it has had no contact with the source since one of the two was shut down."""
+
+    @property
+    def may_send_when_stopped(self) -> bool:
+        """For a source whose replicas have stopped: whether its problem may only be left over from their writes."""
+        return self.lacks_room and self.failures < MAX_LAST_COPY_FAILURES

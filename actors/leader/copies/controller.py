@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec.structs import replace
 
 from ...copies.decisions import FRESH_MS, Decision, PoolFacts, decide_step, list_successors
-from ...copies.handovers import decide_handover
+from ...copies.handovers import decide_handover, find_drain_failure
 from ...copies.leases import LOST_MS
 from ...copies.orders import ROUND_S, PoolOrder, PoolStatus
 from ...messages import VolumeJob, VolumeJobStatus
@@ -39,6 +39,10 @@ class Copies(Controller):
         """By stack and engine: when each target was last useful, or became a target."""
         self._protected_ms: dict[str, int] = {}
         """By stack: when a target was last ready for a failover, or this leader first saw its pool."""
+        self._progress: dict[tuple[str, int], tuple[object, int]] = {}
+        """By stack and revision, during a handover: what the targets have received, and since when that is so."""
+        self._drain_failures: dict[tuple[str, int], str] = {}
+        """By stack and epoch: see `PoolFacts.drain_failure`."""
         self._surveys: dict[str, Survey] = {}
         self._surveyed_index = 0
 
@@ -56,8 +60,19 @@ class Copies(Controller):
             replace(status, lost=tuple(["" if id == founder else id for id in status.lost])) for status in report.pools
         ]
         self._heard[node.host_id] = self._now_ms(), tuple(statuses)
+        self._note_progress()
         if any(_decide(self.collect_facts(pool)) for pool in self._list_pools()):
             self.leader.look_again()
+
+    def _note_progress(self) -> None:
+        before = self._progress
+        self._progress = {}
+        for pool in [pool for pool in self._list_pools() if pool.handover is not None]:
+            statuses = [self.last_status(pool, engine) for engine in pool.target_engines]
+            received = [(status.newest, status.received_mib) for status in statuses if status is not None]
+            key = pool.stack, pool.revision
+            is_unchanged = key in before and before[key][0] == received
+            self._progress[key] = before[key] if is_unchanged else (received, self._now_ms())
 
     def last_status(self, pool: Pool, engine: str, max_age_ms: float = float("inf")) -> PoolStatus | None:
         """Return what an engine has last reported in this term, with the age that its copy has now."""
@@ -76,6 +91,7 @@ class Copies(Controller):
             self._surveys[pool.stack] = state.volumes.survey_pool(pool, self.leader.worker_hosts)
         voters = self.leader.raft.membership.names.voters
         others = [node for node in map(state.node, voters) if node is not None and node.host_id != pool.source]
+        _, progress_ms = self._progress.get((pool.stack, pool.revision), (None, now_ms))
         return PoolFacts(
             pool=pool,
             survey=self._surveys[pool.stack],
@@ -88,6 +104,8 @@ class Copies(Controller):
             keeps_majority=2 * sum(map(self._can_vote, others)) > len(voters),
             wall_ms=self.term.wall_ms(),
             unprotected_ms=now_ms - self._protected_ms.get(pool.stack, now_ms),
+            stalled_ms=now_ms - progress_ms,
+            drain_failure=self._drain_failures.get((pool.stack, pool.epoch), ""),
         )
 
     def _can_vote(self, node: NodeRecord) -> bool:
@@ -106,6 +124,11 @@ class Copies(Controller):
         }
         self._protected_ms = {
             facts.pool.stack: now_ms - (facts.unprotected_ms if _lacks_successor(facts) else 0) for facts in all_facts
+        }
+        self._drain_failures = {
+            (facts.pool.stack, facts.pool.epoch): failure
+            for facts in all_facts
+            if (failure := find_drain_failure(facts))
         }
         return list(filter(None, map(self._next_command, all_facts))) or self._record_time(all_facts)
 
@@ -138,7 +161,12 @@ class Copies(Controller):
         """Describe a round of a move. It has ended once the target has a snapshot that was taken after it began."""
         facts = self.collect_facts(pool)
         ends = [status for engine, status in facts.statuses.items() if engine in (move.source, move.target)]
-        problem = next((end.problem for end in ends if end.problem and end.revision == pool.revision), "")
+        source = facts.statuses.get(move.source)
+        # A source that lacks room can only send its data once the replicas have stopped.
+        needs_stop = source is not None and source.lacks_room and move.phase != "finishing"
+        is_excused = needs_stop or (source is not None and source.may_send_when_stopped)
+        failing = [end for end in ends if end.problem and not (end is source and is_excused)]
+        problem = next((end.problem for end in failing if end.revision == pool.revision), "")
         if move.target not in facts.survey.hosts:
             problem = f"{move.node} cannot hold copies; choose a host that is not a worker, and has a local engine"
         elif move.phase == "finishing" and any(move.target in status.lost for status in ends):
@@ -148,6 +176,8 @@ class Copies(Controller):
         is_long = has_ended and not facts.has_copy(move.target, pool.revision, FRESH_MS)
         done_mib = max([status.used_mib for status in ends], default=0) // len(pool.volumes) if is_long else 0
         status = VolumeJobStatus(id=move.id, volume=volume, round=move.round, has_ended=has_ended, problem=problem)
+        if needs_stop and facts.finished_status(move.target) is not None:
+            return replace(status, has_ended=True)
         if has_ended or (target := facts.statuses.get(move.target)) is None:
             return replace(status, done_mib=done_mib)
         if volume != move.volumes[0]:  # One transfer contains all volumes.

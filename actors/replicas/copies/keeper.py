@@ -113,6 +113,8 @@ class PoolKeeper(Actor):
         if order != before:
             self._ordered_ns = self.context.now_ns()
             self._status = replace(self._status, is_done=False, failure="")
+            if self._sender is not None:
+                self._sender.failures = 0
         self._note = note
         self._schedule(_Round(), 0.0)
 
@@ -140,6 +142,8 @@ class PoolKeeper(Actor):
                 self._follow_order(order)
             self._status = replace(self._status, problem="")
         except FAILURES as error:
+            if self._sender is not None:
+                self._sender.note_failure()
             is_passing = not isinstance(error, EngineRefused) and self._is_order_new()
             self._status = replace(self._status, problem="" if is_passing else str(error))
             if is_passing:
@@ -210,6 +214,8 @@ class PoolKeeper(Actor):
             shortage=contents.shortage,
             problem=self._status.problem or (part.problem if part else ""),
         )
+        if self._sender is not None:
+            status = replace(status, lacks_room=self._sender.lacks_room, failures=self._sender.failures)
         if status != self._reported:
             if status.problem not in ("", self._reported.problem):
                 self.context.log.warning("pool has a problem stack=%s reason=%s", self._stack, status.problem)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from msgspec.structs import replace
 
 from ...copies.orders import PoolOrder, SnapshotId
@@ -57,6 +59,11 @@ class SnapshotSender:
         self._problems: dict[str, str] = {}
         self.confirmed: dict[str, SnapshotId | None] = {}
         """The newest snapshot that each target is known to have."""
+        self._is_handing_over = False
+        self._has_round_failed = False
+        self.lacks_room = False
+        self.failures = 0
+        """See `PoolStatus`."""
 
     @property
     def is_busy(self) -> bool:
@@ -68,6 +75,8 @@ class SnapshotSender:
 
     def begin_round(self, order: PoolOrder, contents: PoolContents) -> None:
         """Offer a current snapshot to all targets that are not busy with an earlier one."""
+        self._is_handing_over = order.handover is not None
+        self._has_round_failed = False
         self._snapshots = list_snapshots(contents)
         self._used_mib = contents.used_mib
         self._problems = {host: problem for host, problem in self._problems.items() if host in order.targets}
@@ -138,6 +147,8 @@ class SnapshotSender:
         elif progress.rounds:
             self._end_transfer(host)
             self._problems.pop(host, None)
+            if not (self._problems or self._is_handing_over):
+                self.lacks_room = False  # During a handover, it explains why the other copies are old.
             self.confirmed[host] = transfer.offer.snapshot
             if self._snapshots and self._snapshots[-1] > transfer.offer.snapshot:
                 self._offer_newest(host)
@@ -172,10 +183,24 @@ class SnapshotSender:
                 self._context.send(transfer.to, SnapshotChunk(chunk=chunk))
 
     def _end_transfer(self, host: str, problem: str = "") -> None:
+        transfer = self._transfers.pop(host)
+        if transfer.program is not None:
+            transfer.program.close()
         if problem:
             self._problems[host] = problem
-        if (program := self._transfers.pop(host).program) is not None:
-            program.close()
+            if not self._has_round_failed:  # One lost snapshot ends the transfers to all targets.
+                self.note_failure(transfer.offer.snapshot)
+
+    def note_failure(self, snapshot: SnapshotId | None = None) -> None:
+        """Count a failed round, and find out whether the pool lacks room. `snapshot` is the one that was being sent."""
+        self._has_round_failed = True
+        self.failures += 1
+        with suppress(*FAILURES):
+            contents = self._pools.open(self._stack)
+            # A pool deletes its snapshots during a shortage, which may thereby have ended.
+            is_deleted = snapshot is not None and str(snapshot) not in contents.snapshots
+            if is_deleted or contents.shortage:
+                self.lacks_room = True
 
     def close(self) -> None:
         for host in list(self._transfers):
