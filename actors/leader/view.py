@@ -61,6 +61,7 @@ class ViewPublisher(Controller):
         drained = tuple([name for name in draining if not leader.state.tasks_on(name)])
         down = tuple([record.name for record in nodes if record.status == "down"]) if leader.is_nested else ()
         claims = leader.state.domains.port_claims() if table.has_real else ()
+        is_queue_crowded = leader.state.is_queue_crowded()
         basis = (
             table.roster,
             membership,
@@ -79,6 +80,7 @@ class ViewPublisher(Controller):
             bool(leader.state.notifying().receivers),
             leader.state.cluster_backups(),
             claims,
+            is_queue_crowded,
         )
         if self._view is not None and basis == self._view_basis:
             return
@@ -112,6 +114,7 @@ class ViewPublisher(Controller):
             logins=tuple([login.index for login in leader.state.access.logins()]),
             hostnames={record.host_id: record.machine.hostname for record in nodes if record.machine.hostname},
             port_claims=claims,
+            is_queue_crowded=is_queue_crowded,
         )
         if view != self._view:
             self._view = view

@@ -17,7 +17,7 @@ class CallView(TypedDict):
     status: str
     """`spreading pending`, `spreading`, `executed` or `failed`."""
     stored: NotRequired[bool]
-    """Whether the call is committed to the log. Until then, it may be lost if the server stops."""
+    """Always true: a call is only accepted once it is in the log, or on the disk of the host that has received it."""
     reason: NotRequired[str]
     log_index: NotRequired[int | None]
     executed_index: NotRequired[int]

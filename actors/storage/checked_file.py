@@ -69,12 +69,17 @@ def read_checked(
 def write_checked(file: Path, name: str, value: object, cipher: Cipher | None = None) -> None:
     """Write a file completely or not at all, readable only by its owner: the new one replaces the old one once it is
     durable. With a `cipher`, the value is encrypted. Raises OSError."""
+    replace_file(file, encode_checked(name, value, cipher))
+
+
+def encode_checked(name: str, value: object, cipher: Cipher | None) -> bytes:
+    """Return the content of a file for `read_checked`."""
     data, format = msgspec.json.encode(value), FORMAT
     if cipher is not None:
         encrypted = _Encrypted(cipher.id, cipher.encrypt(data, name.encode()))
         data, format = msgspec.json.encode(encrypted), ENCRYPTED_FORMAT
     content = {"format": format, "crc": zlib.crc32(data), name: msgspec.Raw(data)}
-    replace_file(file, msgspec.json.encode(content))
+    return msgspec.json.encode(content)
 
 
 @contextmanager

@@ -48,8 +48,7 @@ def _check_executed(cluster: str, call: Answer, wait_s: float) -> None:
         reason = call.get("reason") or "no reason given"
         raise Conflict(f"service call {call_id} failed: {reason}", code="call-failed", call=call)
     if status != "executed":
-        state = "it remains queued" if call.get("stored", True) else "it remains queued, but is not stored yet"
-        hint = f"{state}; use GET {_where(cluster, call)}"
+        hint = f"it remains queued; use GET {_where(cluster, call)}"
         raise TimedOut(f"service call {call_id} is {status} after {wait_s:g}s", hint, call=call)
 
 

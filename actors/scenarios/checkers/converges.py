@@ -82,9 +82,9 @@ def _why_members(leader: Node, inside: Inside) -> str | None:
     front, state, membership = inside.front, leader.state, leader.raft.membership.names
     assert front is not None
     names = [record.name for record in state.nodes()]
-    waiting = front._sender.list_unanswered()
+    waiting = front.count_unanswered()
     if sorted(names) != sorted(front._nodes) or waiting or front._cuts:
-        return f"nodes {names}, at the front door {list(front._nodes)}, {len(waiting)} commands wait"
+        return f"nodes {names}, at the front door {list(front._nodes)}, {waiting} commands wait"
     silent = [record.name for record in state.nodes() if record.status != "ready"]
     if silent or membership.learners or len(membership.voters) != inside.count_wanted_voters():
         return f"down: {silent}, members {membership}"

@@ -104,8 +104,8 @@ def test_a_change_that_finds_the_queue_full_is_refused_and_the_front_door_lives_
         yard.settle()
         leader = yard.leader()
         yard.cut(*[(name, leader) for name in yard.names() if name != leader])
-        for _ in range(2):
-            yard.submit(wait_s=None, web=1)
+        for capacity in (1, 2):
+            yard.later(UpdateNodeRequest(node="node_1", body={"capacity": capacity}))
         with pytest.raises(QueueFull):
             yard.ask(change)
         assert len(yard.front()._sender.waiting) == 2

@@ -38,7 +38,6 @@ from raftyard.actors.requests import (
     TransferRequest,
     UpdateNodeRequest,
 )
-from raftyard.actors.state.values import commands
 from raftyard.actors.system import Virtual
 
 SERVICES = ("web", "db", "cache", "queue", "mail")
@@ -68,7 +67,6 @@ class Story:
             raft=self._raft_config(),
         )
         self.promised: dict[str, dict[str, int]] = {}
-        self.unsure: set[str] = set()
         self.crashes: dict[str, int] = {}
         self.lost: list[str] = []
 
@@ -317,19 +315,10 @@ class Story:
             self._crash(link_actor("0", source, target))
 
     def _crash_front(self) -> None:
-        self._forget_waiting()
         self._crash(cluster_actor("0"))
 
     def _crash_orchestrator(self) -> None:
-        self._forget_waiting()
         self._crash("orchestrator")
-
-    def _forget_waiting(self) -> None:
-        """What only the front door knows is lost with it, as it says: these calls happen once or not at all."""
-        for entry in self.yard.front()._sender.list_unanswered():
-            command = commands.decode(entry.command)
-            if isinstance(command, commands.SubmitCall):
-                self.unsure.add(command.call.id)
 
     def _add(self) -> None:
         if len(self.yard.names()) < MOST_NODES:
@@ -378,8 +367,8 @@ class Story:
         front = yard.front()
         if front is None or len(leading) != 1 or front.leader != leading[0]:
             return f"{leading} lead, the front door follows {front and front.leader}"
-        if waiting := front._sender.list_unanswered():
-            return f"{len(waiting)} commands wait"
+        if waiting := front.count_unanswered():
+            return f"{waiting} commands wait"
         leader = yard.node(leading[0])
         if leader.applied != leader.raft.last_index:
             return "entries are not applied yet"
@@ -391,7 +380,7 @@ class Story:
         assert history.state.digest() == yard.state().digest(), "the log, applied anew, gives another state"
         for call, wanted in self.promised.items():
             times = history.executed.get(call, 0)
-            assert times == 1 or (call in self.unsure and times == 0), f"call {call} {wanted} executed {times} times"
+            assert times == 1, f"call {call} {wanted} executed {times} times"
         assert set(history.executed) <= set(self.promised), "a call was executed that nobody made"
         self._check_last_word(history)
         self._check_events(history)

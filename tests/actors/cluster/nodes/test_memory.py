@@ -88,7 +88,7 @@ def front_door_without_a_leader(calls: int) -> dict[str, Any]:
                 outcomes["taken"] += 1
             except QueueFull as error:
                 outcomes[str(error).partition(" wait ")[2]] += 1
-        waiting = yard.front()._sender._bytes
+        waiting = yard.front()._parts.calls._bytes
         return {"grown": largest() - began, "kept": waiting, "outcomes": outcomes}
 
 

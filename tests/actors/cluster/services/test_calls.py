@@ -201,7 +201,7 @@ def test_the_cluster_actor_opens_a_new_session_when_its_session_has_expired(yard
     yard.settle()
     for node in yard.nodes():
         node._sessions._sessions.clear()
-        node._sessions._expired = {yard.front()._sender.session: None}
+        node._sessions._expired = {yard.front()._parts.calls.session: None}
     calls = [yard.submit(wait_s=None, **{f"s{n}": 1})["service_id"] for n in range(5)]
     yard.settle()
     assert [yard.call(call)["status"] for call in calls] == ["executed"] * 5
@@ -336,20 +336,3 @@ def test_a_call_is_answered_once_it_is_committed_even_if_it_is_sent_twice(yard: 
         assert yard.system.run_until(lambda answer=answer: answer.kept, 1.0)
         assert answer.value["stored"] and "reason" not in answer.value
         assert yard.state().call(answer.value["service_id"]) is not None
-
-
-@pytest.mark.slow
-def test_calls_that_no_leader_commits_say_so_and_are_named_when_they_are_dropped(caplog):
-    with CheckedYard(nodes=3) as yard:
-        yard.settle()
-        stored = yard.ask(SubmitServiceCall(body=WEB))
-        yard.cut(*[(a, b) for a in yard.names() for b in yard.names() if a != b])
-        late = yard.ask(SubmitServiceCall(body=WEB))
-        before = yard.now
-        without_leader = yard.ask(SubmitServiceCall(body=WEB))
-        assert yard.now == before
-
-    assert stored["service_id"] not in caplog.text
-    for call in (late, without_leader):
-        assert not call["stored"] and "not stored yet" in call["reason"]
-        assert f"dropped, not stored yet id={call['service_id']}" in caplog.text
