@@ -25,9 +25,10 @@ def test_the_last_of_three_hosts_continues_alone_and_others_can_join_it(tmp_path
         hosts.until(lambda: (door := hosts.system("b").peek("cluster/0.inner")) and len(door._voters()) == 3)
         hosts.ask("b", ChangeService(service="nested", body={"replicas": 2}), "0.inner")
         hosts.run(1)
-        table = hosts.stop("b").table
         hosts.stop("a")
         hosts.stop("c")
+        hosts.ask("b", SubmitServiceCall(body={"containers": [{"name": "web", "replicas": 7}]}))
+        table = hosts.stop("b").table
         here = tmp_path / "b"
         file = HostsFile(id=table.me, key="", hosts=table.hosts, elsewhere=table.elsewhere, begun=table.begun)
         hosts_file.write(here, file)
@@ -41,7 +42,7 @@ def test_the_last_of_three_hosts_continues_alone_and_others_can_join_it(tmp_path
         assert left is not None
         hosts.start("b", HostTable(record("b"), left.hosts))
         hosts.until(lambda: hosts.voters("b") == ("node_1",))
-        hosts.until(lambda: hosts.ask("b", DescribeServices())["results"][0]["placed"] == 6)
+        hosts.until(lambda: hosts.ask("b", DescribeServices())["results"][0]["placed"] == 7)
         hosts.until(lambda: len(hosts.ask("b", DescribeHosts())["results"]) == 1)
         hosts.until(lambda: hosts.system("b").peek("cluster/0.inner").leader)
         assert [one["name"] for one in hosts.ask("b", DescribeServices(), "0.inner")["results"]] == ["nested"]
