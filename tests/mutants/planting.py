@@ -32,7 +32,8 @@ def plant(patch: pytest.MonkeyPatch, name: str, right: str, wrong: str) -> None:
     """Plant it until the patch is undone."""
     function, source = find(name, right)
     module = compile(source.replace(right, wrong, 1), f"<{name} with {wrong!r}>", "exec")
-    code = next(part for part in module.co_consts if isinstance(part, CodeType))
+    # The annotations of a function have code of their own.
+    code = next(part for part in module.co_consts if isinstance(part, CodeType) and part.co_name == name)
     # Only its code, so that it is wrong wherever it is known.
     patch.setattr(function, "__code__", code)
 
