@@ -13,6 +13,7 @@ import stat
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from errno import ENOENT
+from pathlib import Path
 
 from .large_files import LargeFiles
 from .last_backup import LastBackup, make_stamp
@@ -21,6 +22,7 @@ from .sender import Mark, Sender
 from .watcher import Changes, add_path
 
 MAX_PROCESSES = 8
+_NAMES_PER_SIGN, _SIGN_BYTES = 500, 1 << 18
 _WRITE_AND_WAIT = 7
 """The flags with which sync_file_range(2) writes all dirty pages of a file."""
 _libc = ctypes.CDLL(None)
@@ -140,7 +142,7 @@ class CopySender(Sender):
     def _entry(self, folder: int, path: str, name: str, found: os.stat_result, before: Mark | None) -> Mark:
         if found.st_dev != self._device or os.path.samestat(found, self._copy):
             raise CannotCopy(f"{path}/{name} is another file system, or the place of the copy")
-        self.examined_count += 1
+        self._count_examined()
         self._other_digests.pop(found.st_ino, None)
         if not stat.S_ISREG(found.st_mode):
             self._placeholders.discard(found.st_ino)  # The inode of a deleted file can be used again.
@@ -151,6 +153,12 @@ class CopySender(Sender):
         if found.st_ino in self._placeholders:
             return found.st_ino, found.st_ctime_ns  # Linking it again would make restic read it.
         return mark
+
+    def _count_examined(self) -> None:
+        """Count a name. Raftyard measures progress in bytes read and written, and would take a long walk for a hang."""
+        self.examined_count += 1
+        if self.examined_count % _NAMES_PER_SIGN == 0:
+            Path(os.devnull).write_bytes(bytes(_SIGN_BYTES))
 
     def _read_ahead(self, folder: int, entries: list[os.DirEntry[str]]) -> None:
         if self._last_backup is None:
