@@ -577,7 +577,7 @@ KINDS: Mapping[str, Kind] = {
     "volume-dropped": Kind(
         severity="warning",
         sentence="The data of {service} in {path} is left behind: its new image no longer declares a volume there.",
-        reason="{reason}",
+        reason="To use that data again, add `- {path}` to the service's `volumes`, and deploy it.",
         about="{service} {path}",
     ),
     "backup-failed": Kind(

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ..responses import ProblemView
 from ..state.machine import ClusterState
-from ..state.specs.databases.backups import is_data_path, list_unpaused_databases
+from ..state.specs.databases.backups import list_unpaused_databases
 from ..state.specs.service import ServiceSpec
 from ..state.specs.volumes import is_mounted
 from ..state.tables.volume_moves import VolumeMove
@@ -15,10 +15,6 @@ from .words import sentence
 
 DROPPED_MS = 24 * 3_600_000
 """How long after a deployment the status names a volume that it has left behind."""
-_DATABASE_ADVICE = (
-    "The database has started empty, unless you have moved its data. To get the data back, return to the previous "
-    "image, and then move it with a dump. See docs/backups.md#database-dumps."
-)
 
 
 def move_problems(moves: Iterable[VolumeMove]) -> Iterator[ProblemView]:
@@ -41,10 +37,7 @@ def dropped_volume_problems(state: ClusterState, wall_ms: int) -> Iterator[Probl
             continue
         for path in service.dropped_paths:
             if not is_mounted(service.spec, path):
-                advice = f"To use that data again, add `- {path}` to the service's `volumes`, and deploy it."
-                yield problem("volume-dropped", service=service.name, path=path, reason=advice)
-            elif is_data_path(service.spec, path):
-                yield problem("volume-dropped", service=service.name, path=path, reason=_DATABASE_ADVICE)
+                yield problem("volume-dropped", service=service.name, path=path)
 
 
 def unpaused_problems(specs: Sequence[ServiceSpec]) -> Iterator[ProblemView]:

@@ -11,7 +11,7 @@ from ..runtimes.interface import DesiredReplica, Kind, PullProgress
 from ..standbys.driver import MemberOrder
 from ..state.specs.service import HostPort, ServiceSpec
 from ..state.values.commands import Ended, Listener, Notice
-from ..state.values.like_compose import KeptSlot
+from ..state.values.like_compose import KeptSlot, RestingSlot
 from ..state.values.records import ImageLookup
 from ..state.values.registry_logins import RegistryLogin
 
@@ -57,6 +57,7 @@ class RunReplicas(Message, frozen=True, kw_only=True, gc=False):
     ranks: tuple[tuple[str, str], ...] = ()
     open_ports: tuple[tuple[str, HostPort], ...] = ()
     withheld_ports: tuple[tuple[str, HostPort], ...] = ()
+    resting_slots: tuple[RestingSlot, ...] = ()
 
 
 class ReplicaStates(Message, frozen=True, kw_only=True, gc=False):

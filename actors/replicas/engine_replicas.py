@@ -58,6 +58,7 @@ class EngineReplicas:
                 lookups=assignments.lookups if kind == "container" else (),
                 kept_images=assignments.kept_images,
                 kept_slots=assignments.kept_slots if kind == "container" else (),
+                resting_slots=assignments.resting_slots if kind == "container" else (),
                 restarted_templates=assignments.restarted_templates,
                 ranks=assignments.ranks,
                 open_ports=assignments.open_ports,

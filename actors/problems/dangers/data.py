@@ -148,10 +148,9 @@ class DataComparison:
         if not replicas:
             return  # The service only counts as stopped, and keeps its volumes.
         if has_anonymous_volumes(old.spec, sides.owner_of(old)) and sides.past.list_started(old.name):
-            # Only the deployment of a stack can be undone.
-            when = "" if sides.proposal.service else " after seven days"
             volumes = "its anonymous volumes" if lost == 1 else "their anonymous volumes"
-            sentence = f"{old.name} loses {counted(lost, 'replica')}, and the data in {volumes} is deleted{when}."
+            deletion = f"the data in {volumes} is deleted after seven days"
+            sentence = f"{old.name} loses {counted(lost, 'replica')}, and {deletion}."
             yield old.danger("data-deleted", sentence) | {"is_deleted": True}
 
     def _compare_copies(self) -> Iterator[Danger]:

@@ -28,7 +28,7 @@ from ...causes.kinds import (
     VolumeVanished,
 )
 from ...causes.memory import read_kill
-from ...causes.other_programs import find_taken_port, is_localhost_refused, is_locked_out
+from ...causes.other_programs import find_taken_port, has_found_older_data, is_localhost_refused, is_locked_out
 from ...causes.stored import decode, decode_any, decode_failure, describe, split_advice, split_details
 from ...responses import ProblemView
 from ...state.specs.directories import is_directory
@@ -400,14 +400,25 @@ def problem_of(service: ServiceFacts) -> Found:
         found["stops"] = "clients" if service.has_clients else "service"
     if found is not None and found["kind"] in _OF_PULLS:
         found |= describe_denial(_list_pull_failures(service))
-    if found is not None and _has_called_itself(service, found.get("output", "")):
-        found["reason"] = f"{found['reason']} {_LOCALHOST}".strip()
+    if found is not None and (advice := _advise_on_output(service, found.get("output", ""))):
+        found["reason"] = f"{found['reason']} {advice}".strip()
         if "failure" in found:
-            found["failure"] += f" {_LOCALHOST}"
+            found["failure"] += f" {advice}"
     return found
 
 
+def _advise_on_output(service: ServiceFacts, output: str) -> str:
+    """Say what to do about a common error in the output of a replica. Empty for all other output."""
+    if has_found_older_data(output):
+        return _OLDER_DATA
+    return _LOCALHOST if _has_called_itself(service, output) else ""
+
+
 _LOCALHOST = "In a container, localhost is the container itself; reach another service by its name, such as db."
+_OLDER_DATA = (
+    "Its data is unchanged. Return to the previous image, and move the data with a dump: "
+    "see docs/backups.md#upgrade-postgresql."
+)
 
 
 def _has_called_itself(service: ServiceFacts, output: str) -> bool:

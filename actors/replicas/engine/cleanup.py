@@ -37,8 +37,6 @@ class Cleanup:
         self._storage = storage
         self._is_busy = is_busy
         self._due_ns = ns_from_s(PRUNE_S)
-        self._stopped: dict[str, bool] = {}
-        """The replicas that have got the stop signal, and whether they belong to a stack."""
 
     def receive(self, message: object) -> bool:
         """Handle a node's answer about the slots of a service. Returns False for all other messages."""
@@ -50,14 +48,10 @@ class Cleanup:
         return True
 
     def replica_removed(self, replica: ObservedReplica) -> None:
-        """Schedule a cleanup after a replica was removed. If its whole stack was stopped, the networks are removed at
+        """Schedule a cleanup after a replica was removed. If nothing of its stack runs, the networks are removed at
         once, because Docker Compose cannot start the project while they exist."""
-        was_stopped = self._stopped.pop(replica.id, False)
-        is_last = was_stopped and all(wanted.stack != replica.stack for wanted in self._table.wanted.values())
+        is_last = bool(replica.stack) and all(wanted.stack != replica.stack for wanted in self._table.wanted.values())
         self._run_within(0.0 if is_last else PRUNE_SOON_S)
-
-    def replica_stopped(self, replica: ObservedReplica) -> None:
-        self._stopped[replica.id] = bool(replica.stack)
 
     def listed(self, listing: Listing) -> None:
         """Clean up if that is due, unless something is in progress or a node's assignments are not known yet."""

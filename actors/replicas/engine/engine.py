@@ -610,7 +610,6 @@ class Engine(Actor):
         if deadline_ns is None:
             self._deadlines[replica.id] = now_ns + ns_from_s(replica.grace_s)
             self.context.after(replica.grace_s, _Look())
-            self._cleanup.replica_stopped(replica)
             routing = self._decide_routing()
             self.calls.run(Runtime.stop, replica.id, "", routing, lane="call", then=self._when_done(replica, "stop"))
         else:
@@ -623,7 +622,7 @@ class Engine(Actor):
             self.calls.run(Runtime.remove, replica.id, lane="call", then=self._when_done(replica, "remove"))
 
         self._begin_call(replica.key)
-        self._kept.dismiss(replica.id)
+        self._kept.note_removal(replica.id)
         if replica.has_run:
             self._output.store(replica, remove)
         else:
@@ -678,4 +677,5 @@ def _find_obstacle(checks: Sequence[StartCheck], then: Callable[[Obstacle | None
 def _needs_of(message: RunReplicas) -> tuple[object, ...]:
     """Return the parts of the assignments that change what the engine has to do."""
     ports = message.open_ports, message.withheld_ports
-    return message.wanted, message.next, message.lookups, message.kept_slots, message.ranks, ports
+    slots = message.kept_slots, message.resting_slots
+    return message.wanted, message.next, message.lookups, slots, message.ranks, ports

@@ -1,8 +1,9 @@
-"""Keeps containers that have ended for the next task in their slot, in stacks that are like Compose's.
+"""Keeps containers that have ended, so that Docker spares their volumes, and the next task in their slot can use them.
 
-A kept container is hidden from `reconcile` until that task arrives. It then appears as the task's own, complete and not
-started yet, so it passes the same checks as a new container. A container that this program stops is removed, unless it
-is stopped for a restart.
+The leader names the slots whose last containers stay (`state/tables/resting_slots.py`). A kept container is hidden from
+`reconcile`. The slot's next task gets it if it has the same version, and either its service was stopped and started, or
+its stack is like Compose's. The container then appears as the task's own, complete and not started yet, so it passes
+the same checks as a new container. Otherwise, it is removed once its successor exists.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable
 from msgspec.structs import replace
 
 from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
+from ...state.values.like_compose import RestingSlot
 from ..replica_table import ReplicaTable
 
 _Slot = tuple[str, str, int, int]
@@ -38,7 +40,10 @@ class KeptContainers:
         self._ended: set[tuple[str, ReplicaKey]] = set()
         """The containers that were seen to have ended. If one of them runs, somebody has started it again."""
         self._dismissed: set[str] = set()
-        """The containers that are being stopped or removed."""
+        """The containers that no task may get."""
+        self._removing: set[str] = set()
+        self._resting: dict[tuple[str, str, int], RestingSlot] = {}
+        """The resting slots by cluster, service and number."""
         self._resuming: dict[str, DesiredReplica] = {}
         self._rejoining: set[_Slot] = set()
         """The slots whose containers still run in a network that has ended."""
@@ -54,8 +59,10 @@ class KeptContainers:
         """Return the engine's list, in which each kept container belongs to its next task, or is hidden. `busy`: the
         tasks that had a call in progress while the list was read."""
         wanted, kept_slots = self._table.wanted, self._list_kept_slots()
-        if not (kept_slots or self._kept or self._resuming or has_compose_stacks):
+        self._resting = self._list_resting_slots()
+        if not (kept_slots or self._resting or self._kept or self._resuming or has_compose_stacks):
             self._dismissed.clear()
+            self._removing.clear()
             self._rejoining.clear()
             return list(replicas)
         self._forget_others(replicas, busy)
@@ -67,7 +74,8 @@ class KeptContainers:
         }
         kept_slots = set(map(self._with_first_version, kept_slots))
         listed = {container.key for container in replicas}
-        successors = {self._slot_of(task): task for task in wanted.values() if task.is_kept}
+        successors = {self._slot_of(task): task for task in wanted.values() if self._may_resume(task)}
+        last_of_slots = self._select_last_containers(replicas)
         self._rejoining = {self._slot_of(container) for container in replicas if container.has_lost_network}
         self._kept = {}
         shown = []
@@ -84,11 +92,44 @@ class KeptContainers:
                 listed.add(successor.key)
                 self._keep(container)
                 shown.append(_as_created(container, successor))
-            elif successor is None and self._slot_of(container) in kept_slots:
+            elif successor is None and self._slot_of(container) in kept_slots and container.id not in self._dismissed:
+                self._keep(container)
+            elif container.id in last_of_slots and self._may_rest(container):
                 self._keep(container)
             else:
                 shown.append(container)
+        self._table.revived = {container.key for container in self._kept.values() if container.state == "running"}
         return shown
+
+    def _list_resting_slots(self) -> dict[tuple[str, str, int], RestingSlot]:
+        newest = self._table.newest_assignments()
+        return {
+            (cluster, resting.service, resting.slot): resting
+            for cluster, assigned in newest.items()
+            for resting in assigned.resting_slots
+        }
+
+    def _select_last_containers(self, replicas: Iterable[ObservedReplica]) -> set[str]:
+        """Return the ID of the last container that has been started in each resting slot."""
+        started = [replica for replica in replicas if replica.state != "created" and _place(replica) in self._resting]
+        last = {_place(replica): replica.id for replica in sorted(started, key=lambda replica: replica.key.task)}
+        return set(last.values())
+
+    def _may_resume(self, replica: DesiredReplica) -> bool:
+        """Check whether a task may continue with the last container of its slot."""
+        return replica.is_kept or self._is_resumed_by_start(replica)
+
+    def _is_resumed_by_start(self, replica: DesiredReplica | ObservedReplica) -> bool:
+        resting = self._resting.get(_place(replica))
+        return resting is not None and resting.resumes
+
+    def _may_rest(self, container: ObservedReplica) -> bool:
+        """Check whether the last container of a resting slot is left alone. A user may run a finished one again with
+        Docker, until its service is stopped, or its slot gets a task."""
+        if container.state != "running":
+            return True
+        is_taken = any(_place(task) == _place(container) for task in self._table.wanted.values())
+        return not (is_taken or self._resting[_place(container)].was_stopped)
 
     def _list_kept_slots(self) -> set[_Slot]:
         """List the slots whose containers are kept, according to the newest assignments of each cluster. All nodes of
@@ -107,7 +148,9 @@ class KeptContainers:
         """Forget the containers that the engine no longer has."""
         runs = {(container.id, container.key) for container in replicas}
         self._ended &= runs
-        self._dismissed &= {id for id, _ in runs}
+        ids = {id for id, _ in runs}
+        self._dismissed &= ids
+        self._removing &= ids
         self._is_stored = {run: is_stored for run, is_stored in self._is_stored.items() if run in runs}
         self._resuming = {id: wanted for id, wanted in self._resuming.items() if wanted.key in busy}
 
@@ -116,7 +159,7 @@ class KeptContainers:
         ended is one that the leader wants stopped."""
         if container.kind != "container" or container.state == "created":
             return False
-        if container.id in self._dismissed or self._is_fenced(container.key):
+        if container.id in self._removing or self._is_fenced(container.key):
             return False
         if not self._table.knows_node_of(container):
             return False  # That node may still want it.
@@ -124,6 +167,8 @@ class KeptContainers:
 
     def _fits(self, container: ObservedReplica, successor: DesiredReplica) -> bool:
         """Check whether a task can run in the container of its predecessor."""
+        if container.id in self._dismissed:
+            return False
         return container.digest == successor.digest and not self._table.tracked[successor.key].has_run
 
     def _keep(self, container: ObservedReplica) -> None:
@@ -157,17 +202,22 @@ class KeptContainers:
         self._resuming[id] = wanted
 
     def note_stop(self, container: ObservedReplica) -> None:
-        """Dismiss a container that is being stopped, so that it is not reused. It is kept if its service is restarting,
-        or if the service whose network it shares is."""
+        """Dismiss a container that is being stopped, so that it is not reused. It may be reused if its service is
+        stopping or restarting, or if the service whose network it shares is."""
         own = self._slot_of(container)
         next_versions = [slot[-1] for slot in self._list_kept_slots() if self._with_first_version(slot) == own]
         is_restart = any(version != container.version for version in next_versions)
-        if not (is_restart or container.has_lost_network):
-            self.dismiss(container.id)
+        if not (is_restart or container.has_lost_network or self._is_resumed_by_start(container)):
+            self._dismissed.add(container.id)
 
-    def dismiss(self, id: str) -> None:
-        """Note that a container is being stopped or removed, so that no task gets it."""
-        self._dismissed.add(id)
+    def note_removal(self, id: str) -> None:
+        """Note that a container is being removed, so that it is not kept."""
+        self._removing.add(id)
+
+
+def _place(replica: DesiredReplica | ObservedReplica) -> tuple[str, str, int]:
+    """Identify the slot of a replica, whatever its version."""
+    return replica.key.cluster, replica.service, replica.slot
 
 
 def _as_created(container: ObservedReplica, wanted: DesiredReplica) -> ObservedReplica:

@@ -36,11 +36,12 @@ class ContainerNames:
         """When renamings have failed, by (ID, name, ID of the container that had it)."""
 
     def listed(self, listing: Listing) -> None:
-        """Give running replicas their names, if these are free or belong to replicas that are leaving."""
+        """Give running replicas their names, if these are free or belong to leaving or kept containers."""
         now_ns = self._context.now_ns()
         self._failed_ns = {key: at for key, at in self._failed_ns.items() if now_ns - at < ns_from_s(RETRY_S)}
         self._holders = {replica.name: replica for replica in listing.replicas if replica.name}
         leaving = {replica.id for replica in listing.known if replica.key not in self._table.wanted}
+        leaving |= {replica.id for replica in listing.replicas} - {replica.id for replica in listing.reassigned}
         for replica in self._table.running.values():
             name = public_name(self._table.wanted[replica.key])
             if not name or name in self._in_progress:
@@ -85,6 +86,7 @@ class ContainerNames:
 
 
 def _is_predecessor(holder: ObservedReplica, wanted: DesiredReplica) -> bool:
-    """Check whether a new replica replaces this one. A running one in another slot keeps its name until it leaves."""
-    is_same_service = (holder.key.cluster, holder.service) == (wanted.key.cluster, wanted.service)
-    return is_same_service and (holder.state == "ended" or holder.slot == wanted.slot)
+    """Check whether a new replica replaces this one, which may be the kept container of another service. A running one
+    in another slot keeps its name until it leaves."""
+    is_same_slot = (holder.service, holder.slot) == (wanted.service, wanted.slot)
+    return holder.key.cluster == wanted.key.cluster and (holder.state == "ended" or is_same_slot)

@@ -14,6 +14,7 @@ from ...state.specs.directories import is_directory
 from ...state.specs.volumes import Owner, is_anonymous, of_slot, volumes_of
 from ...units import ns_from_s
 from ..engine_messages import CallResult, RunReplicas
+from ..replica_table import ReplicaTable
 from .backup_jobs import BackupJobs, JobKey
 from .copies import VolumeCopies
 from .receiver import copy_mark
@@ -47,8 +48,7 @@ class _Work(msgspec.Struct, kw_only=True, eq=False):
 
 
 class VolumeJobs:
-    """The jobs of all nodes that use an engine. `wanted` returns the replicas that should run on it, and `changed` is
-    called after a status has changed."""
+    """The jobs of all nodes that use an engine. `changed` is called after a status has changed."""
 
     def __init__(
         self,
@@ -56,13 +56,13 @@ class VolumeJobs:
         copies: VolumeCopies,
         backups: BackupJobs,
         now_ns: Callable[[], int],
-        wanted: Callable[[], Iterable[DesiredReplica]],
+        table: ReplicaTable,
         changed: Callable[[], None],
     ) -> None:
         self._storage = storage
         self._copies = copies
         self._now_ns = now_ns
-        self._wanted = wanted
+        self._table = table
         self._changed = changed
         self._work: dict[JobKey, _Work] = {}
         self._backups = backups
@@ -167,7 +167,7 @@ class VolumeJobs:
             """Continue once the writers are known, or fail if any of them is not a replica of this cluster. The leader
             only stops its own cluster's replicas, so the writes of others would be missing from the copy."""
             work.is_busy = False
-            others = [writer for writer in result.value or () if writer.key is None or writer.key.cluster != cluster]
+            others = [writer for writer in result.value or () if not self._is_replica(cluster, writer)]
             if others:
                 self._note(work, problem=still_writes(others[0]), has_ended=True)
             elif not result.problem and work in self._work.values():
@@ -179,6 +179,10 @@ class VolumeJobs:
             self._storage.find_now(cluster, volume, found)
         for name in work.names:
             self._copies.send(cluster, work.job, name, done)
+
+    def _is_replica(self, cluster: str, writer: VolumeWriter) -> bool:
+        """Check whether a writer is a replica that the leader of this cluster can stop."""
+        return writer.key is not None and writer.key.cluster == cluster and writer.key not in self._table.revived
 
     def _note_copies(self, work: _Work) -> None:
         """Sum up the statuses of a job's copies. The job has ended once all copies have, or one has failed."""
@@ -206,9 +210,8 @@ class VolumeJobs:
 
     def _is_wanted(self, cluster: str, volume: str) -> bool:
         """Whether a replica uses the volume, or will create it."""
-        return any(
-            volume in volumes_of_replica(replica) for replica in self._wanted() if replica.key.cluster == cluster
-        )
+        wanted = self._table.wanted.values()
+        return any(volume in volumes_of_replica(replica) for replica in wanted if replica.key.cluster == cluster)
 
     def are_replacing(self, replica: DesiredReplica) -> bool:
         """Whether the data of this replica is being replaced, so that it must not start."""

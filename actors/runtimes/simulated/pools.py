@@ -97,8 +97,9 @@ class SimulatedPools:
         del self.all[pool].live[volume]
 
     def _check_unused(self, *volumes: str) -> None:
-        for volume in filter(self._volumes.is_mounted, volumes):
-            raise EngineConflict(f"a container still uses {volume}")
+        for volume in volumes:
+            if not self._volumes.free_volume(volume):
+                raise EngineConflict(f"a container still uses {volume}")
 
     def deactivate(self, pool: str, suffix: str, copied: str) -> None:
         own = self.all[pool]

@@ -11,7 +11,7 @@ live clock.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from heapq import heappop, heappush
 from operator import attrgetter
@@ -155,6 +155,7 @@ class SimulatedEngine:
             lambda: [replica.wanted for replica in self._replicas.values() if replica.state == "running"],
             lambda: self._now_ns,
             self.images.find_command,
+            self._remove_ended,
         )
         self.pools = SimulatedPools(self.volumes, self._check_responds)
         self.databases = SimulatedDatabases(
@@ -484,6 +485,13 @@ class SimulatedEngine:
             case "test":
                 return self._test(replica)
         return None
+
+    def _remove_ended(self, is_selected: Callable[[DesiredReplica], bool]) -> None:
+        with self._lock:
+            for id, replica in tuple(self._replicas.items()):
+                if replica.state == "ended" and is_selected(replica.wanted):
+                    del self._replicas[id]
+                    self._emit_event()
 
     def _is_name_taken(self, name: str) -> bool:
         return name in self.foreign_names or any(replica.name == name for replica in self._replicas.values())

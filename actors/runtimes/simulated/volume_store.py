@@ -32,7 +32,8 @@ from .volumes import SimulatedVolume, VolumeUse, anonymous_volumes, named_volume
 
 class SimulatedVolumes:
     """The counterpart of `RuntimeVolumes`. All arguments come from the engine: `check_responds` raises EngineAway,
-    `replicas` returns all replicas, and `running` the running ones."""
+    `replicas` returns all replicas, `running` returns the running ones, and `remove_ended` removes a selection of the
+    ended ones."""
 
     def __init__(
         self,
@@ -42,7 +43,9 @@ class SimulatedVolumes:
         running: Callable[[], list[DesiredReplica]],
         now_ns: Callable[[], int],
         find_command: Callable[[str], tuple[str, ...]],
+        remove_ended: Callable[[Callable[[DesiredReplica], bool]], None],
     ) -> None:
+        self._remove_ended = remove_ended
         self._find_command = find_command
         self._lock = lock
         self._check_responds = check_responds
@@ -121,13 +124,18 @@ class SimulatedVolumes:
         command = () if spec.entrypoint or spec.command else self._find_command(spec.image)
         return replace(as_writer(replica), command=command)
 
-    def is_mounted(self, name: str) -> bool:
-        """Check whether a replica has a volume, even if the replica has ended."""
-        return any(name in named_volumes(replica) for replica in self._replicas())
+    def free_volume(self, name: str) -> bool:
+        """Remove the ended replicas that mount a volume, and return whether no replica has it now."""
+        if not self._is_in_use(name):
+            self._remove_ended(lambda replica: name in named_volumes(replica))
+        return all(name not in named_volumes(replica) for replica in self._replicas())
+
+    def _is_in_use(self, name: str) -> bool:
+        return any(name in named_volumes(replica) for replica in self._running())
 
     def remove(self, name: str) -> Steps[None]:
         yield from ()
-        if self.is_mounted(name):
+        if not self.free_volume(name):
             raise EngineRefused(f"volume {name} is in use")
         self.named.pop(name, None)
         self._received.pop(name, None)
@@ -136,7 +144,7 @@ class SimulatedVolumes:
         yield Step(kind="list")
         if task.kind == "restore":
             check_no_writer(self._find_writers((DataMount(task.volume),)))
-            if self.is_mounted(task.volume):
+            if self._is_in_use(task.volume):
                 raise EngineConflict(f"{task.volume} is in use")
             self.named.setdefault(task.volume, SimulatedVolume())  # Mounting it creates it.
         task.control.empty = tuple(
@@ -178,6 +186,7 @@ class SimulatedVolumes:
 
     def remove_unused(self, names: tuple[str, ...]) -> Steps[None]:
         yield Step(kind="list")
+        self._remove_ended(lambda replica: any(volume.name in names for volume in anonymous_volumes(replica)))
         self.anonymous = {volume: data for volume, data in self.anonymous.items() if volume.name not in names}
 
     def send(self, name: str) -> tuple[VolumeSettings, SimulatedReader]:

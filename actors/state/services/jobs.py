@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..rules import Rules
-from ..tables import exit_history, restarts
+from ..tables import exit_history, restarts, resting_slots
 from ..tables.exit_history import EXITS_KEPT, Exit
 from ..tables.services import Service, has_failed, is_completed
 from ..tables.tasks import Tasks
@@ -43,4 +43,5 @@ def end_overdue(tables: ClusterTables, change: Change) -> None:
         service.history = exit_history.added(service.history, late, TaskState.FAILED, tables.clock_ms)
         service.set_restarts(restarts.given_up(service.restarts, late.slots, tables.clock_ms))
         tables.release(change, late, "tasks-stopped", why=why)
+        resting_slots.record_ends(tables, change, service, late)
         tables.mark_for_recount((service.number,))

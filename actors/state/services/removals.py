@@ -56,6 +56,16 @@ def keep_service(tables: ClusterTables, change: Change, service: Service) -> Non
             tables.volumes.places[name] = Volume(name=name, engines=engines, is_used=True, is_spare=True)
 
 
+def keep_scaled_volumes(tables: ClusterTables, change: Change, service: Service, replicas_before: int) -> None:
+    """Keep the anonymous volumes of the replicas that a service loses because their number has been reduced. With 0
+    replicas, it only counts as stopped, and its volumes never expire."""
+    spec = service.spec
+    if tables.rules < Rules.SCALING_KEEPS_VOLUMES or spec.is_job or spec.is_global:
+        return
+    if 0 < service.replicas < replicas_before and has_anonymous_volumes(spec, service.owner):
+        keep_service(tables, change, service)
+
+
 def describe_service(tables: ClusterTables, service: Service) -> Definition:
     """Describe a service as it last served, or as it is if it never has."""
     template, version, spec = service.next_template, service.version, service.spec

@@ -6,6 +6,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused, ScaleStatus
+from .removals import keep_scaled_volumes
 
 
 def scale_service(tables: ClusterTables, change: Change, command: c.ScaleService) -> Outcome:
@@ -22,6 +23,7 @@ def scale_service(tables: ClusterTables, change: Change, command: c.ScaleService
     if wanted == service.replicas:
         return Outcome(duplicate=True, version=service.version)
     service.set_replicas(wanted)
+    keep_scaled_volumes(tables, change, service, command.was)
     service.scaled = ScaleStatus(
         at_ms=tables.clock_ms, was=command.was, replicas=wanted, why=command.why, usage=command.usage
     )

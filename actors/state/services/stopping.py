@@ -9,6 +9,7 @@ import msgspec
 from ..rules import Rules
 from ..specs.service import ServiceSpec
 from ..tables.cluster_tables import ClusterTables
+from ..tables.resting_slots import record_stop
 from ..tables.services import Service, desired, has_failed
 from ..values.changes import Change
 from ..values.records import Refused
@@ -24,6 +25,7 @@ def stop_replicas(tables: ClusterTables, change: Change, service: Service) -> bo
         return False
     remember_if_served(tables, service)
     service.is_stopped = True
+    record_stop(tables, change, service)
     tables.stop_all(change, service)
     service.set_restarts(b"")
     if service.cron is not None:

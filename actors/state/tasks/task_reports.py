@@ -15,7 +15,7 @@ from ..services import host_faults, jobs, like_compose, outcomes, served, update
 from ..services.order import older_order, withdrawals
 from ..services.starts import evidence
 from ..specs.service import restart_of
-from ..tables import exit_history, restarts, version_that_ran, volume_places
+from ..tables import exit_history, restarts, resting_slots, version_that_ran, volume_places
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, is_completed
 from ..tables.tasks import Tasks, TaskTable
@@ -47,7 +47,9 @@ def take_reports(tables: ClusterTables, change: Change, reports: list[tuple[int,
         volume_move_commands.take_report(tables, change, reported)
         known_data.record_data(tables, reported)
     if tables.rules >= Rules.CONTAINERS_ARE_LIKE_COMPOSE and tables.nodes.has_real:
-        like_compose.note_running(tables, change, reported.desired().running())
+        running = reported.desired().running()
+        like_compose.note_running(tables, change, running)
+        resting_slots.forget_running(tables, change, running)
     is_failed = (states >= _ENDED) & (reported.desired_states == RUNNING)
     failed = reported[is_failed]
     if failed:
@@ -91,6 +93,7 @@ def _take_failed(tables: ClusterTables, change: Change, failed: Tasks, were_runn
         host_faults.excuse_failures(tables, service, failed[mine & is_early])
         failures = updates.failures_among(failed[mine & is_early], service, tables.rules)
         _record(tables, service, failed[mine], (were_running * age_ms)[mine])
+        resting_slots.record_ends(tables, change, service, failed[mine])
         jobs.resume_if_completed(tables, change, service, failed[mine])
         has_lasted = service.update is None and not service.spec.is_job and bool((mine & ~is_early).any())
         if has_lasted or (service.spec.is_job and is_completed(service) and not service.has_paused_update):

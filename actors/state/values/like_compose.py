@@ -47,3 +47,22 @@ class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
 KeptSlot = tuple[str, int, int]
 """The service, slot and version of a container that has ended, and that the next replica will start again."""
+
+
+class LastContainer(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """Where the last container of a slot without a running replica is (`state/tables/resting_slots.py`)."""
+
+    node: int
+    was_stopped: bool = False
+    """Whether its service has been stopped since it last ran."""
+
+
+class RestingSlot(msgspec.Struct, frozen=True, array_like=True):
+    """A slot whose last container an engine has to keep, whatever its version."""
+
+    service: str
+    slot: int
+    was_stopped: bool = False
+    """See `LastContainer`."""
+    resumes: bool = False
+    """Whether the next replica continues with the container if it has the same version, in any kind of stack."""

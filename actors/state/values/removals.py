@@ -29,8 +29,8 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
 
 
 class RemovedService(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
-    """A service that was removed, or lost replicas in a deployment. The record stays even if the service returns,
-    because it may do so with fewer replicas."""
+    """A service that was removed, or has lost replicas. The record stays even if the service returns, because it may do
+    so with fewer replicas."""
 
     definition: Definition
     index: int

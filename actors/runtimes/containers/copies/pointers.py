@@ -10,6 +10,7 @@ from typing import Any
 from ...interface import EngineAway, EngineConflict, EngineRefused
 from ..client.api import EngineApi, refusing
 from ..labels import LABEL
+from ..volumes.ended_users import remove_ended_users
 from .labels import POOL, is_pointer
 from .program import Description, Entry, PoolProgram
 
@@ -35,7 +36,7 @@ class Pointers:
             pointers = self._list_pointers(pool)
             for name in pointers:
                 if name not in description.volumes:
-                    with suppress(EngineRefused):  # A stopped container has it, and cannot start with it.
+                    with suppress(EngineRefused):  # Another program's container has it, and cannot start with it.
                         self.remove_volume(name)
             problems: dict[str, Exception] = {name: _being_changed(name) for name in sorted(self._changing)}
             for name, entry in description.volumes.items():
@@ -89,6 +90,7 @@ class Pointers:
 
     def remove_volume(self, name: str) -> None:
         if self.find_volume(name):
+            remove_ended_users(self._api, self._home, name)
             with refusing(self._api) as client:
                 client.remove_volume(name)
             self._program.ask("sync_ordinary", "")  # Otherwise, it could return without its labels.
@@ -100,6 +102,9 @@ class Pointers:
         return {(row["Names"] or [row["Id"]])[0].lstrip("/"): row["Labels"] or {} for row in rows}
 
     def check_unused(self, name: str, *, even_stopped: bool) -> None:
+        """Raise EngineConflict if a container has a volume. With `even_stopped`, kept containers are removed first."""
+        if even_stopped:
+            remove_ended_users(self._api, self._home, name)
         if users := self.list_users(name, even_stopped=even_stopped):
             raise EngineConflict(f"the container {min(users)} still has the volume {name}")
 

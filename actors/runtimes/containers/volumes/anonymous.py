@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 import msgspec
 
 from ....state.specs.containers import Mount
-from ....state.specs.databases.backups import is_unmounted_data
+from ....state.specs.databases.backups import is_data_path
 from ....state.specs.databases.files import is_database_server
 from ...interface import DesiredReplica, SlotData
 from ...resource_names import name_of_slot_volume, slot_volume_name
@@ -65,7 +65,8 @@ class SlotVolumes:
 
     def list_kept_paths(self, wanted: DesiredReplica) -> list[str]:
         """List where a database has had its files in an anonymous volume. It keeps that even if its next image declares
-        none, as with Redis 8. Other programs do not, because their volume may contain old code."""
+        none, as with Redis 8. PostgreSQL 18 has another directory, and only refuses to start empty if it sees the old
+        one. Other programs keep nothing, because their volume may contain old code."""
         if not is_database_server(wanted.spec):
             return []
         paths = [path for found in find_predecessors(self._api, wanted) for path in found.anonymous_volumes]
@@ -74,7 +75,7 @@ class SlotVolumes:
             assert isinstance(labels, Mapping)
             if (slot.cluster, slot.service, slot.number) == (wanted.key.cluster, wanted.service, wanted.number):
                 paths.append(labels[SLOT_LABEL])
-        return [path for path in sorted(paths) if is_unmounted_data(wanted.spec, path)]
+        return [path for path in sorted(paths) if is_data_path(wanted.spec, path)]
 
     def _labels(self, wanted: DesiredReplica, mount: Mount) -> dict[str, str]:
         owner = self._home, wanted.key.cluster, str(wanted.number), wanted.service, str(wanted.slot), mount.target

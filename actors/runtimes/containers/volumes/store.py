@@ -23,6 +23,7 @@ from .anonymous import SlotVolumes
 from .backups import VolumeBackups
 from .copies import VolumePrograms, check_is_own_data
 from .directories import HostDirectories
+from .ended_users import remove_ended_users
 from .named import named_volumes
 from .writers import container_writers
 
@@ -42,6 +43,7 @@ class ContainerVolumes:
     ) -> None:
         self._later = later
         self._api = api
+        self._home = home
         self._pools = pools
         self._permitted = permitted
         self._programs = VolumePrograms(api, home, folder / "copies")
@@ -64,6 +66,7 @@ class ContainerVolumes:
             self._programs.clear()
             pooled = self._pools.volumes_if_any()
             if not (pooled and pooled.remove(name)):
+                remove_ended_users(self._api, self._home, name)
                 client.remove_volume(name)
 
     def back_up(self, task: BackupTask) -> tuple[Snapshot, ...] | None:
@@ -137,4 +140,6 @@ class ContainerVolumes:
         return self.slots.unused()
 
     def remove_unused(self, names: tuple[str, ...]) -> None:
+        for name in names:
+            remove_ended_users(self._api, self._home, name)
         self.slots.remove(names)

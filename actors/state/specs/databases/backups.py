@@ -12,7 +12,7 @@ from ..backups import RedisServer, VolumeBackup
 from ..containers import Mount
 from ..directories import contains, normalized
 from ..service import ServiceSpec
-from ..volumes import is_among, is_mounted, name_of, written_mounts
+from ..volumes import is_among, name_of, written_mounts
 from .files import find_database_files, is_database_server
 from .images import REDIS, find_database
 
@@ -30,11 +30,6 @@ def find_data_mount(spec: ServiceSpec, anonymous: Sequence[str] = ()) -> Mount |
     ]
     files = find_database_files(replace(spec, volumes=tuple(shared), standbys=0))
     return None if files is None else mounts[normalized(files.mount.target)]
-
-
-def is_unmounted_data(spec: ServiceSpec, path: str) -> bool:
-    """Check whether a volume at this path would have the files of a database, for which the spec mounts nothing."""
-    return not is_mounted(spec, path) and is_data_path(spec, path)
 
 
 def is_data_path(spec: ServiceSpec, path: str) -> bool:

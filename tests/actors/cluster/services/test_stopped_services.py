@@ -17,7 +17,7 @@ def test_a_stopped_service_is_well_and_starts_with_the_same_volumes(deploy):
 
         assert yard.ask(StopService(service="shop_db"))["is_stopped"]
         yard.run(15)
-        assert not yard.engine.seen()
+        assert not yard.running_ids()
         assert yard.ask(DescribeHealth())["problems"] == []
         assert set(yard.engine.volumes.anonymous) == volumes != set()
 
