@@ -188,6 +188,11 @@ class Story:
         ids, states, desired = self.yard.state().task_states()
         wanted = ids[(desired == TaskState.RUNNING)].tolist()
         there = {one.key.task: one.state for one in self.yard.engine.seen()}
+        finished = {record.name for record in self.yard.state().services() if record.done}
+        kept = {(one.service, one.slot): one for one in self.yard.engine.seen() if one.service in finished}
+        for one in kept.values():  # Each slot that has finished may keep one container.
+            if one.state == "ended" and one.key.task not in wanted:
+                del there[one.key.task]
         if there != dict.fromkeys(wanted, "running"):
             return f"there are {there}, wanted are {wanted}"
         return "" if (states[desired == TaskState.RUNNING] == TaskState.RUNNING).all() else "not all is told"

@@ -75,7 +75,7 @@ def test_a_finished_job_stays_finished_when_agents_and_the_engine_actor_start_ag
         yard.crash("engine/container")
         yard.run(20)
         assert sum(yard.engine.starts.values()) == 4
-        assert yard.engine.seen() == ()
+        assert [replica.state for replica in yard.engine.seen()] == ["ended"] * 4
 
 
 @pytest.mark.parametrize("seed", range(5))
@@ -324,7 +324,11 @@ def test_the_output_of_a_finished_job_can_be_read_as_long_as_the_job_exists() ->
     with EngineYard() as yard:
         yard.serve("job", mode="replicated-job", replicas=1, simulate={"run_s": 1})
         yard.until(lambda: yard.ask(DescribeService(service="job"))["completed"] == 1)
-        yard.until(lambda: not yard.engine.seen())
+        yard.run(3)
+        assert [text for _, text in output(yard, "job")] == ["started", "it ended with exit code 0"]
+        yard.engine.lose(yard.system.now_ns)
+        yard.run(10)
+        assert not yard.engine.seen()
         assert [text for _, text in output(yard, "job")] == ["started", "it ended with exit code 0"]
         yard.ask(RemoveService(service="job"))
         with pytest.raises(UnknownService):

@@ -102,6 +102,26 @@ def test_replicas_that_a_deployment_took_away_return_with_their_data(yard):
     assert writers_so_far(yard) == [1, 2, 2]
 
 
+@pytest.mark.parametrize("name", ["shop_db", "single"])
+def test_scaling_down_keeps_anonymous_volumes_until_their_time_is_over(yard, name):
+    def scale(replicas):
+        yard.ask(r.ChangeService(service=name, body={"replicas": replicas}, is_patch=True))
+        yard.run(6)
+
+    if name == "single":
+        yard.serve(name, volumes=[{"target": "/data"}])
+    else:
+        deploy(yard, db=DB)
+    scale(3)
+    volumes = dict(yard.engine.volumes.anonymous)
+    scale(1)
+    assert len(kept(yard)) == 2
+    scale(2)
+    assert (len(kept(yard)), yard.engine.volumes.anonymous) == (1, volumes)
+    yard.run(30)
+    assert (kept(yard), writers_so_far(yard)) == ([], [1, 2])
+
+
 def test_a_removed_stack_can_return_until_its_time_is_over(yard):
     deploy(yard, db=DB)
     yard.run(40)  # Meanwhile, the log does not learn what time it is.

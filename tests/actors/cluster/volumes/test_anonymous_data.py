@@ -132,25 +132,6 @@ def test_a_dropped_volume_is_reported_whatever_the_name_of_the_image_and_until_a
         assert yard.problems() == []
 
 
-@pytest.mark.parametrize(
-    ("image", "environment", "warns"),
-    [("postgres", {}, True), ("postgres", {"PGDATA": "/var/lib/postgresql/own"}, False), ("own", {}, True)],
-)
-def test_a_database_that_loses_its_volume_inside_another_one_is_reported(image: str, environment, warns: bool) -> None:
-    def deploy(tag: int) -> None:
-        db = {"image": f"{image}:{tag}", "environment": environment, "volumes": ["files:/var/lib/postgresql"]}
-        yard.ask(ChangeStack(stack="shop", body={"services": {"db": db}, "volumes": {"files": {}}}))
-        yard.run(8)
-
-    with Protected() as yard:
-        for engine in yard.engines.values():
-            engine.images.with_volumes, engine.images.volume_path = (f"{image}:17",), "/var/lib/postgresql/data"
-        deploy(17)
-        deploy(18)
-        assert ["/var/lib/postgresql/data is left behind" in warning for warning in yard.problems()] == [True] * warns
-        assert len(yard.where()) == 1
-
-
 @pytest.mark.parametrize("mode", ["replicated", "global"])
 def test_a_dropped_volume_is_reported_until_it_is_deleted(mode: str) -> None:
     with Protected() as yard:

@@ -6,8 +6,9 @@ from engine_yard import EngineYard
 from raftyard.actors.messages import NodeAnswer
 from raftyard.actors.replicas.engine import cleanup
 from raftyard.actors.replicas.volumes.unused import UnusedVolumes
-from raftyard.actors.requests import ChangeService
+from raftyard.actors.requests import ChangeService, RemoveVolume, RestartService, StartService, StopService
 from raftyard.actors.runtimes.interface import SlotData
+from raftyard.actors.state.services import removals
 
 pytestmark = pytest.mark.slow
 
@@ -45,16 +46,34 @@ def test_the_next_replica_has_the_volume_of_the_previous_one() -> None:
 
 
 @pytest.mark.usefixtures("_often")
-def test_only_slots_that_are_gone_lose_their_volumes() -> None:
+def test_only_slots_that_are_gone_lose_their_volumes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(removals, "KEPT_MS", 5_000)
     with EngineYard() as yard:
         yard.serve(replicas=3, volumes=DATA)
         yard.until_running(3)
         scale(yard, 2)
-        yard.until(lambda: len(names(yard)) == 2)
+        yard.until(lambda: len(names(yard)) == 2, 60)
         scale(yard, 0)
         yard.system.run(for_s=70.0)
         assert len(names(yard)) == 2  # The service is only stopped.
         assert yard.engine.seen() == ()
+
+
+def test_a_volume_that_was_kept_from_an_earlier_image_is_not_missed_once_it_is_deleted() -> None:
+    with EngineYard(nodes=1) as yard:
+        yard.engine.images.with_volumes = ("web",)
+        yard.serve(replicas=1)
+        yard.run(3)
+        for request in (
+            StopService(service="web"),
+            RemoveVolume(volume="web.1:anonymous", node="node_0", accept_loss=True),
+            StartService(service="web"),
+            RestartService(service="web"),
+        ):
+            yard.ask(request)
+            yard.run(10)
+            yard.engine.images.with_volumes = ()
+        assert (len(yard.running_ids()), names(yard)) == (1, [])
 
 
 def test_without_an_answer_nothing_is_removed() -> None:

@@ -20,7 +20,7 @@ from raftyard.actors.requests import (
     DescribeStackDocument,
     ListReplicas,
 )
-from raftyard.actors.state.specs.databases.backups import find_redis_to_save, holds_database, is_unmounted_data
+from raftyard.actors.state.specs.databases.backups import find_redis_to_save, holds_database, is_data_path
 
 CI = Author(name="ci", stacks=("shop",))
 KEYS = {"password": "secret", "environment": {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key"}}
@@ -188,10 +188,11 @@ def test_an_empty_backup_is_a_problem_until_one_has_files() -> None:
     [
         ({"image": "redis:8"}, "/data", True),
         ({"image": "postgres:18"}, PGDATA, True),
-        ({"image": "postgres:18", "volumes": [{"source": "data", "target": "/var/lib/postgresql"}]}, PGDATA, False),
+        ({"image": "postgres:18", "volumes": [{"source": "data", "target": "/var/lib/postgresql"}]}, PGDATA, True),
+        ({"image": "postgres:18", "env": {"PGDATA": "/var/lib/postgresql/own"}}, PGDATA, False),
         ({"image": "mongo"}, "/data/configdb", False),
         ({"image": "wordpress"}, "/var/www/html", False),
     ],
 )
-def test_only_the_unmounted_data_of_a_database_outlasts_its_image(spec: Any, path: str, is_kept: bool) -> None:
-    assert is_unmounted_data(read_spec(spec), path) == is_kept
+def test_only_the_data_of_a_database_outlasts_its_image(spec: Any, path: str, is_kept: bool) -> None:
+    assert is_data_path(read_spec(spec), path) == is_kept
