@@ -89,7 +89,9 @@ def import_postgres(engine, folder):
     for major, volume, files in ((17, "/data", "/data"), (18, "", "/18/docker")):
         settings = [f"ENTRYPOINT {json.dumps([script.name])}", 'CMD ["postgres"]', "EXPOSE 5432"]
         settings += [f"VOLUME /var/lib/postgresql{volume}", f"ENV PGDATA=/var/lib/postgresql{files}"]
-        ask_engine(engine, "import", *[f"--change={line}" for line in settings], str(root), f"postgres:{major}-imitated")
+        ask_engine(
+            engine, "import", *[f"--change={line}" for line in settings], str(root), f"postgres:{major}-imitated"
+        )
 
 
 @pytest.mark.release("long-engine-tests")

@@ -84,6 +84,8 @@ class KeptContainers:
             if container.state == "ended" and container.id not in self._resuming:
                 self._ended.add((container.id, container.key))
             successor = successors.get(self._slot_of(container))
+            is_reusable = container.id not in self._dismissed
+            awaits_restart = is_reusable and successor is None and self._slot_of(container) in kept_slots
             if container.id in self._resuming:
                 shown.append(_as_created(container, self._resuming[container.id]))
             elif container.key in wanted or not self._can_keep(container, successor):
@@ -92,9 +94,7 @@ class KeptContainers:
                 listed.add(successor.key)
                 self._keep(container)
                 shown.append(_as_created(container, successor))
-            elif successor is None and self._slot_of(container) in kept_slots and container.id not in self._dismissed:
-                self._keep(container)
-            elif container.id in last_of_slots and self._may_rest(container):
+            elif awaits_restart or (container.id in last_of_slots and self._may_rest(container)):
                 self._keep(container)
             else:
                 shown.append(container)

@@ -30,7 +30,7 @@ from ..values.settings import Settings
 from ..values.task_states import TaskState
 from ..values.volume_backups import SshKey
 from ..values.volume_sharing import DeclaredVolume
-from . import resting_slots, restarted_nodes, restarts, version_that_ran, volume_places
+from . import restarted_nodes, restarts, resting_slots, version_that_ran, volume_places
 from .databases import DatabaseTable, UpgradeTable
 from .history import HistoryTable
 from .known_stacks import adopt_takeovers

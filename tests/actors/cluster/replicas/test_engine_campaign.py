@@ -179,7 +179,8 @@ class Story:
 
     def reachable(self) -> set[tuple[str, int]]:
         """Where they should be sent."""
-        return {(one.address, port) for one in self.yard.engine.seen() for _, port in one.ports}
+        running = [one for one in self.yard.engine.seen() if one.state == "running"]
+        return {(one.address, port) for one in running for _, port in one.ports}
 
     def difference(self) -> str:
         """Between the tasks that should run and the containers that do."""

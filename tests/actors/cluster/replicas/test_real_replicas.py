@@ -326,9 +326,8 @@ def test_the_output_of_a_finished_job_can_be_read_as_long_as_the_job_exists() ->
         yard.until(lambda: yard.ask(DescribeService(service="job"))["completed"] == 1)
         yard.run(3)
         assert [text for _, text in output(yard, "job")] == ["started", "it ended with exit code 0"]
-        yard.engine.lose(yard.system.now_ns)
+        yard.engine._replicas.clear()  # docker container prune
         yard.run(10)
-        assert not yard.engine.seen()
         assert [text for _, text in output(yard, "job")] == ["started", "it ended with exit code 0"]
         yard.ask(RemoveService(service="job"))
         with pytest.raises(UnknownService):

@@ -93,7 +93,9 @@ def test_a_start_at_any_moment_after_the_stop_gets_the_same_container(top, is_sl
 def test_a_replica_that_an_update_has_given_another_slot_keeps_its_container():
     with EngineYard() as yard:
         for image in ("db:1", "db:2"):
-            deploy(yard, db={"image": image, "restart": "always", "deploy": {"update_config": {"order": "start-first"}}})
+            deploy(
+                yard, db={"image": image, "restart": "always", "deploy": {"update_config": {"order": "start-first"}}}
+            )
             yard.run(60)
         [before] = yard.engine.seen()
         assert before.slot == 2
