@@ -30,7 +30,7 @@ from ..values.settings import Settings
 from ..values.task_states import TaskState
 from ..values.volume_backups import SshKey
 from ..values.volume_sharing import DeclaredVolume
-from . import restarted_nodes, restarts, resting_slots, version_that_ran, volume_places
+from . import restarted_nodes, restarts, version_that_ran, volume_places
 from .databases import DatabaseTable, UpgradeTable
 from .history import HistoryTable
 from .known_stacks import adopt_takeovers
@@ -224,7 +224,6 @@ class ClusterTables:
     def remove_service(self, change: Change, service: Service) -> int:
         """Remove a service, and return the number of its replicas."""
         stopped = self.stop_all(change, service)
-        resting_slots.forget_service(self, change, service)
         volume_places.forget_slots(self, service)
         self.services.remove(service)
         return stopped

@@ -7,8 +7,6 @@ last container stays until the slot runs again, the service no longer needs the 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from msgspec.structs import replace
 
 from ..rules import Rules
@@ -18,11 +16,9 @@ from ..values.changes import Change
 from ..values.like_compose import LastContainer, RestingSlot
 from ..values.task_states import TaskState
 from . import restarts
+from .cluster_tables import ClusterTables
 from .services import Service
 from .tasks import Tasks
-
-if TYPE_CHECKING:
-    from .cluster_tables import ClusterTables
 
 MAX_JOB_CONTAINERS = 100
 """A job can work through far more replicas than its hosts could hold at once."""
