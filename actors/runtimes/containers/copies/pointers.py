@@ -9,8 +9,8 @@ from typing import Any
 
 from ...interface import EngineAway, EngineConflict, EngineRefused
 from ..client.api import EngineApi, refusing
+from ..ended_users import remove_ended_users
 from ..labels import LABEL
-from ..volumes.ended_users import remove_ended_users
 from .labels import POOL, is_pointer
 from .program import Description, Entry, PoolProgram
 

@@ -18,12 +18,12 @@ from ...mirror_program import MirrorProgram
 from ...volume_writers import check_no_writer
 from ..client.api import EngineApi, refusing
 from ..copies.access import PoolAccess
+from ..ended_users import remove_ended_users
 from ..later_tasks import LaterTasks
 from .anonymous import SlotVolumes
 from .backups import VolumeBackups
 from .copies import VolumePrograms, check_is_own_data
 from .directories import HostDirectories
-from .ended_users import remove_ended_users
 from .named import named_volumes
 from .writers import container_writers
 

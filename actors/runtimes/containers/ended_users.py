@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from ..client.api import EngineApi, EngineFailure, refusing
-from ..labels import LABEL
+from .client.api import EngineApi, EngineFailure, refusing
+from .labels import LABEL
 
 _ENDED = ("exited", "stopped", "dead", "removing")
 MAX_REMOVAL_S = 10
