@@ -606,6 +606,11 @@ KINDS: Mapping[str, Kind] = {
         sentence="The latest backup of {volume} failed its weekly check.",
         command="raftyard volume backups {volume}",
     ),
+    "backup-damaged": Kind(
+        severity="warning",
+        sentence="The latest backup of {volume} is damaged: restic has cut lost data out of its files.",
+        command="raftyard volume backup {volume}",
+    ),
     "backup-incomplete": Kind(
         severity="warning",
         sentence="The last backup of {volume} lacks {paths}, which is in an anonymous volume.",

@@ -155,6 +155,8 @@ class VolumeSnapshot(TypedDict):
     """Afterwards, the volume was emptied, created again or moved. `keep` does not remove this backup."""
     lacks: NotRequired[list[str]]
     """Only if it is incomplete: the paths below the volume whose files were in anonymous volumes."""
+    is_damaged: NotRequired[bool]
+    """restic has cut lost data out of its files. Restoring it needs `accept_loss`."""
     release: NotRequired[int]
     """It was made before this release, and stays as long as that is listed."""
     is_unsaved: NotRequired[bool]

@@ -50,7 +50,7 @@ def restore_cluster(
     access = VolumeBackup(volume=NAME, to=repository, password=password, env=storage_variables(repository))
     for fault in repository_faults(access, "$"):
         raise Invalid(f"{fault.message}; {fault.hint}")
-    snapshot, archive = download_archive(access, backup)
+    snapshot, archive = download_archive(access, backup, is_trial=trial)
     now_ms = time.time_ns() // 1_000_000
     copies = prepare_copies(archive, snapshot, access, now_ms, is_trial=trial)
     states = {home.spec.cluster: Replay(log).state for home, log in copies}

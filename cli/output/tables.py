@@ -135,6 +135,8 @@ VOLUMES: Table[Answer] = Table(
 
 
 def _backed_up_data(backup: Answer) -> str:
+    if backup.get("is_damaged"):
+        return "damaged"
     if backup["is_replaced"]:
         return "replaced by a restore"
     if backup.get("lacks"):

@@ -159,7 +159,8 @@ def _describe_backup(shown: Answer, id: str) -> str:
     age = f", which is {span(found['age_s'])} old ({found['time']})" if "age_s" in found else ""
     lacks = f"; it is incomplete, and lacks {some(found['lacks'], 'path')}" if "lacks" in found else ""
     empty = "; it is empty" if found.get("is_empty") else ""
-    return f"backup {id}{age}{lacks}{empty}"
+    damaged = "; it is damaged, and lacks data that the repository has lost" if found.get("is_damaged") else ""
+    return f"backup {id}{age}{lacks}{empty}{damaged}"
 
 
 def echo_other_choice(shown: Answer) -> None:
@@ -176,6 +177,10 @@ def confirm_restore(
     if not shown["results"] or (id and len(matching) != 1 and not shown.get("unlisted")):
         return id  # The server refuses it, and says why.
     id = matching[0] if len(matching) == 1 else id or shown.get("to_restore")
+    if any(backup["id"] == id and backup.get("is_damaged") for backup in shown["results"]):
+        if not accepts_loss:
+            return id  # The server refuses this, too.
+        accepts_loss = False  # The option is then about the backup, and not about the current data.
     which = _describe_backup(shown, id) if id else "its latest backup"
     lines = [f"{shown['name']} returns to {which}.", "Everything written since then will be missing from the volume."]
     saved = f"Only the data that is already on {node}" if node else "Its current data"

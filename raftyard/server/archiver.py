@@ -17,9 +17,10 @@ from raftyard.actors.frontdoor.clusters.backups import Archive
 from raftyard.actors.messages import ARCHIVER, ORCHESTRATOR, NodeAnswer, cluster_actor
 from raftyard.actors.requests import CopyState, ListClusters
 from raftyard.actors.runtimes.interface import BackupTask, EngineAway, EngineConflict, EngineRefused, Runtime
+from raftyard.actors.runtimes.restic.repository import NoRepository
 from raftyard.actors.runtimes.restic.ssh import new_key
 from raftyard.actors.state.values.cluster_backups import NAME
-from raftyard.actors.state.values.commands import RULES
+from raftyard.actors.state.values.commands import RULES, RecordClusterBackup
 from raftyard.actors.state.values.volume_backups import Snapshot, SshKey
 from raftyard.actors.system import Actor, Live, NoSuchActor, SystemClosed
 from raftyard.build import build_version
@@ -50,15 +51,21 @@ class Archiver(Actor):
             Thread(target=self._answer, args=(message,), name="raftyard-backup", daemon=True).start()
 
     def _answer(self, request: Archive) -> None:
+        with self._turn, suppress(SystemClosed):
+            result = self._attempt(request)
+            self._live.send(request.reply_to, NodeAnswer(ref=request.ref, node=ARCHIVER, value=result))
+
+    def _attempt(self, request: Archive) -> RecordClusterBackup | None:
+        """Make a backup, and return the answer that `Archive` describes."""
         result = request.attempt
         if result.settings.is_sftp and request.ssh_key is None:
             result = replace(result, ssh_key=new_key())
-        with self._turn, suppress(SystemClosed):
-            try:
-                result = replace(result, snapshot=self._store(request, request.ssh_key or result.ssh_key))
-            except (RaftyardError, NoSuchActor, EngineAway, EngineConflict, EngineRefused, OSError) as error:
-                result = replace(result, problem=str(error))
-            self._live.send(request.reply_to, NodeAnswer(ref=request.ref, node=ARCHIVER, value=result))
+        try:
+            return replace(result, snapshot=self._store(request, request.ssh_key or result.ssh_key))
+        except NoRepository as error:
+            return None if result.is_new else replace(result, problem=str(error))
+        except (RaftyardError, NoSuchActor, EngineAway, EngineConflict, EngineRefused, OSError) as error:
+            return replace(result, problem=str(error))
 
     def _store(self, request: Archive, key: SshKey | None) -> Snapshot:
         task = BackupTask(
@@ -67,7 +74,7 @@ class Archiver(Actor):
             name=NAME,
             node=socket.gethostname(),
             settings=request.attempt.settings,
-            is_first=request.attempt.is_new,
+            is_first=request.may_create,
             ssh_key=key,
             text=json.dumps(msgspec.to_builtins(self._collect(request, key))),
             history=request.history,

@@ -79,7 +79,6 @@ class Volume:
 def volume(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Volume:
     (tmp_path / "bin").mkdir()
     monkeypatch.setenv("PATH", f"{tmp_path}/bin:{os.environ['PATH']}")
-    monkeypatch.setenv("RESTIC_CACHE_DIR", str(tmp_path / "cache"))
     return Volume(tmp_path)
 
 

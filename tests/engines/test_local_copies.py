@@ -191,10 +191,11 @@ def test_a_full_local_disk_deletes_no_backup(volume: Volume, disk: Path, variabl
     subprocess.run(["mount", "-o", "remount,size=4k", disk], check=True)
     (disk / "full").write_text("x")
     (volume.data / "orders").write_text("newer")
+    volume.instead("*", f"export {variable}={disk}")
 
     is_reported = pytest.raises(EngineRefused, match="^the disk of node_1 is full: ")
     with is_reported if variable == "TMPDIR" else suppress(EngineRefused):  # restic may do without its cache.
-        volume.run("backup", keep=Keep(daily=1), env={variable: str(disk)})
+        volume.run("backup", keep=Keep(daily=1))
 
     assert {*before} <= {*volume.run("list")}
 

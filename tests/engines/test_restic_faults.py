@@ -21,7 +21,7 @@ from waiting import until
 from raftyard.actors.runtimes.interface import BackupControl, EngineConflict, EngineRefused
 from raftyard.actors.runtimes.processes import background
 from raftyard.actors.runtimes.processes.volume_backups import VolumeBackups
-from raftyard.actors.runtimes.restic import commands, repository
+from raftyard.actors.runtimes.restic import commands, lockers, repository
 from raftyard.actors.runtimes.restic.commands import Limit
 from raftyard.actors.state.specs.backups import Keep
 
@@ -33,7 +33,6 @@ HANGS = 'touch "$HERE/hangs"; exec sleep 1000'
 
 def lose_packs(volume: Volume, size: str) -> None:
     subprocess.run(["find", volume.to / "data", "-type", "f", "-size", size, "-delete"], check=True)
-    shutil.rmtree(volume.folder / "cache")
 
 
 def damage_a_backup(volume: Volume) -> str:
@@ -164,13 +163,13 @@ def test_the_lock_of_a_machine_with_the_same_name_stays_until_it_is_stale(volume
     volume.run("backup")
     assert len(volume.run("backup", keep=Keep(last=1))) == 3
     assert restic(volume.to, "list", "locks", "--no-lock", "-q").split() == locks
-    monkeypatch.setattr(repository, "STALE_MS", 0)
+    monkeypatch.setattr(lockers, "STALE_MS", 0)
     assert len(volume.run("backup", keep=Keep(last=1))) == 2
 
 
 @pytest.mark.release("long-engine-tests")
 def test_two_first_backups_create_their_repository_once(volume: Volume) -> None:
-    """The cluster's backup does not wait for its turn."""
+    """They may belong to different clusters, whose leaders know nothing of each other."""
     to, backups = volume.folder / "new", VolumeBackups(volume.folder / "paused")
     tasks = task("backup", to), replace(task("store", to), name="raftyard:cluster", text="{}")
     with ThreadPoolExecutor() as pool:

@@ -23,6 +23,7 @@ from ...requests import (
 )
 from ...responses import Done, VolumeBackups, VolumeChoice, VolumeList, VolumeSummary, VolumeUsed
 from ...state.values import commands
+from ...state.values.volume_backups import CUT_ADVICE, describe_cut
 from ...system import Promise
 from ...units import NS_PER_MS
 from ..base.addresses import resolve
@@ -113,12 +114,14 @@ class Volumes(Part):
         command = commands.RestoreVolume(
             volume=request.volume, snapshot=request.snapshot, node=node, accepts_loss=request.accept_loss
         )
-        if request.snapshot:
-            return self._changed(command, request)
         self._sender.check_host(command)
 
         def send_choice(backups: VolumeBackups | None) -> Promise[Done]:
-            chosen = "" if backups is None else backups.get("to_restore", "")
+            if backups is None:
+                return self._changed(command, request)
+            chosen = request.snapshot or backups.get("to_restore", "")
+            if not request.accept_loss:
+                _refuse_damaged(backups, chosen)
             return self._changed(replace(command, snapshot=chosen), request)
 
         return self._questions.ask_any_leader(BACKUPS(request.volume), CHANGE_S).then(send_choice)
@@ -161,3 +164,11 @@ def _measurements(name: str, nodes: list[str], engines: list[dict[str, Any]]) ->
         if volume["name"] == name
     ]
     return {key: value for key, value in matching[0].items() if key != "name"} if matching else {}
+
+
+def _refuse_damaged(backups: VolumeBackups, id: str) -> None:
+    """Raise Conflict if a backup is known to be damaged. Its engine refuses one that was damaged after the last
+    listing."""
+    found = [backup for backup in backups["results"] if backup["id"].startswith(id)]
+    if len(found) == 1 and found[0].get("is_damaged"):
+        raise Conflict(describe_cut(found[0]["id"]), hint=CUT_ADVICE)

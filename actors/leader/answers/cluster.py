@@ -22,6 +22,8 @@ class BackupFacts(msgspec.Struct, frozen=True, kw_only=True):
     is_trial: bool
     is_empty: bool
     local_images: tuple[str, ...]
+    may_create: bool = True
+    """Whether it is the turn of the host in the question to create its repository."""
 
 
 def _describe_state(source: Source, _: Question) -> Value:
@@ -36,7 +38,8 @@ def _describe_settings(source: Source, _: Question) -> responses.SettingsView:
     return view
 
 
-def _describe_backups(source: Source, _: Question) -> Value:
+def _describe_backups(source: Source, question: Question) -> Value:
+    """The `names` of the question are empty, or a repository and the host that asks for its turn to create it."""
     state = source.state
     facts = BackupFacts(
         backups=state.cluster_backups(),
@@ -45,8 +48,13 @@ def _describe_backups(source: Source, _: Question) -> Value:
         is_trial=state.is_trial(),
         is_empty=not (state.service_table() or state.clusters()),
         local_images=() if source.loop is None else source.loop.controllers.spare_images.kept,
+        may_create=bool(question.names) and _ask_for_turn(source, *question.names),
     )
     return {"facts": msgspec.to_builtins(facts)}
+
+
+def _ask_for_turn(source: Source, to: str, host: str) -> bool:
+    return source.loop is not None and source.loop.controllers.backups.ask_for_creation(to, host)
 
 
 BACKUP_FACTS = QuestionKind("cluster-backups", _describe_backups)

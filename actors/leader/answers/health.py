@@ -98,7 +98,7 @@ def _count_volumes_with_backups(state: ClusterState) -> tuple[int, int]:
     used = [name for name, users in state.volumes.users(state.volume_table().known_volumes()).items() if users]
     records, configured = state.volumes.backups(), {volume.volume for volume in state.volumes.backed_up()}
     newest = [records[name].newest for name in used if name in configured and name in records]
-    return sum(backup is not None and not backup.lacks for backup in newest), len(used)
+    return sum(backup is not None and not (backup.lacks or backup.is_cut) for backup in newest), len(used)
 
 
 def _describe_health(source: Source, _: Question) -> Value:

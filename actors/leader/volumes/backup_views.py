@@ -151,6 +151,8 @@ def _snapshots(record: BackupRecord, zone: str, wall_ms: int | None) -> list[Vol
             view["ends_history"] = True
         if snapshot.lacks:
             view["lacks"] = list(snapshot.lacks)
+        if snapshot.is_cut:
+            view["is_damaged"] = True
         if snapshot.is_unsaved:
             view["is_unsaved"] = True
         if snapshot.no_copy_reason:
@@ -232,6 +234,8 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
         if newest is not None and newest.no_copy_reason and not backup.settings.never_pause:
             kind = "backup-without-pause" if newest.is_unpaused else "backup-without-copy"
             yield problem(kind, service=backup.service, volume=backup.volume, why=newest.no_copy_reason)
+        if newest is not None and newest.is_cut:
+            yield problem("backup-damaged", service=backup.service, volume=backup.volume)
         if record.check_problem:
             reason = sentence(record.check_problem)
             yield problem("backup-broken", service=backup.service, volume=backup.volume, reason=reason)

@@ -29,11 +29,13 @@ class RestoreChoice(NamedTuple):
 
 def choose_backup(record: BackupRecord, settings: VolumeBackup, wall_ms: int) -> RestoreChoice:
     """Choose the newest backup with files. If that is incomplete, prefer a complete one that is not overdue. A restore
-    that has gone back has given up the newer ones."""
+    that has gone back has given up the newer ones. A cut backup is only chosen if no other has files, and its restore
+    then needs consent."""
     filled = [backup for backup in record.snapshots or () if not backup.is_replaced and backup.history != EMPTY]
     if not filled:
         return RestoreChoice(record.newest)
-    if (restored := _find_returned_to(record)) and restored != filled[-1]:
+    filled = [backup for backup in filled if not backup.is_cut] or filled
+    if (restored := _find_returned_to(record)) and restored != filled[-1] and not restored.is_cut:
         return RestoreChoice(restored, filled[-1])
     complete = next((backup for backup in reversed(filled) if not backup.lacks), None)
     if complete is None or complete == filled[-1]:

@@ -169,11 +169,12 @@ def _after(attempt: _Attempt, result: CallResult[tuple[Snapshot, ...] | None]) -
     # Replicas must not start with a part of the data.
     is_due_again = result.problem in ("away", "conflict") or bool(result.problem and control.is_replacing)
     status = replace(_status(attempt.job, result.reason, has_ended=not is_due_again), ssh_key=control.new_key)
-    if result.problem or result.value is None:
+    snapshots = control.corrected_list if result.problem else result.value
+    if snapshots is None:
         return status
     status = replace(status, empty=control.empty, cleanup_problem=control.cleanup_problem)
-    listed = retention.kept_with_releases(result.value, retention.LISTED, attempt.task.kept_snapshots)
-    return replace(status, snapshots=listed, unlisted=len(result.value) - len(listed))
+    listed = retention.kept_with_releases(snapshots, retention.LISTED, attempt.task.kept_snapshots)
+    return replace(status, snapshots=listed, unlisted=len(snapshots) - len(listed))
 
 
 def _status(job: VolumeJob, problem: str, *, has_ended: bool) -> VolumeJobStatus:

@@ -48,6 +48,10 @@ class BackgroundCommand:
             os.close(read)
         self._errors = b""
 
+    @property
+    def errors(self) -> str:
+        return self._errors.decode(errors="replace")
+
     def wait(self, timeout_s: float) -> Result | None:
         try:
             output, errors = self._process.communicate(timeout=timeout_s)
@@ -58,7 +62,7 @@ class BackgroundCommand:
         return Result(self._process.returncode, output.decode(errors="replace"), errors.decode(errors="replace"))
 
     def stop(self) -> str:
-        errors = self._errors.decode(errors="replace")
+        errors = self.errors
         with suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGINT)
         with suppress(subprocess.TimeoutExpired):

@@ -19,6 +19,7 @@ from ...state.values.volume_backups import Snapshot
 from ...storage.durable_files import replace_file
 from ..interface import BackupTask, EngineConflict, EngineRefused
 from ..restic import jobs
+from ..restic.host_memory import HostMemory
 from ..restic.local_copy import NoLocalCopy
 from ..restic.nested import NestedVolume
 from ..restic.repository import environment
@@ -38,7 +39,7 @@ class VolumeBackups:
     def __init__(self, paused: Path) -> None:
         self._paused = paused
         self._one_pause = Lock()
-        self._creating = Lock()
+        self._memory = HostMemory(paused.parent)
         self._continue()
         for leftover in paused.parent.glob(f"{_PRIVATE}*"):
             shutil.rmtree(leftover, ignore_errors=True)
@@ -46,7 +47,7 @@ class VolumeBackups:
     def run(self, task: BackupTask, data: Path, groups: Callable[[], Sequence[int]]) -> tuple[Snapshot, ...] | None:
         """See `RuntimeVolumes.back_up`. `groups` returns the process groups that use the directory `data`."""
         open_place = partial(self._open_place, task, data, groups)
-        return jobs.carry_out(task, open_place, self._paused.parent, self._creating)
+        return jobs.carry_out(task, open_place, self._memory)
 
     @contextmanager
     def _open_place(
@@ -114,6 +115,7 @@ class LocalPlace:
         self.command: BackgroundCommand | None = None
         own = environment(task, task.settings.to) | {"PYTHON": sys.executable}
         own |= {"PRIVATE": str(self._private), "SCRATCH": str(self._private)}
+        own["RESTIC_CACHE_DIR"] = str(self._private / "cache")  # A lasting cache would hide damaged files.
         self._variables = {"HOME": str(Path.home()), **os.environ, **own}
         self._pause = pause
 

@@ -7,6 +7,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
 
+from msgspec.structs import replace
+
 from ...state.specs.backups import Keep
 from ...state.values.volume_backups import Snapshot
 from ..interface import EngineConflict, EngineRefused
@@ -103,14 +105,27 @@ def _make_room(repository: Repository, *, is_full: bool, spares_recent: bool) ->
 
 
 def _list_expired(repository: Repository, listing: output.Listing, *, spares_recent: bool = True) -> list[str]:
-    backups = [stored.as_backup() for stored in listing.backups]
     task = repository.task
-    kept = {backup.id for backup in retention.kept_with_releases(backups, task.settings.keep, task.kept_snapshots)}
+    backups = [_examine(repository, stored) for stored in listing.backups]
+    retagged = [stored.id[:8] for stored in listing.backups if stored.original[:8] in task.kept_snapshots]
+    held = [*task.kept_snapshots, *retagged]
+    kept = {backup.id for backup in retention.kept_with_releases(backups, task.settings.keep, held)}
     if spares_recent:
         recent = retention.select_recent(backups, task.settings.keep, time.time_ns() // 1_000_000)
         kept |= {backup.id for backup in recent}
     expired = [*listing.worthless, *[stored for stored in listing.backups if stored.id[:8] not in kept]]
     return [stored.id for stored in expired[:MAX_FORGOTTEN]]
+
+
+def _examine(repository: Repository, stored: output.Stored) -> Snapshot:
+    """Find out whether a backup may displace whole ones. A listing has only examined the newest backups."""
+    backup = stored.as_backup()
+    if repository.task.settings.keep == Keep():
+        return backup
+    try:
+        return replace(backup, is_cut=repository.cuts.is_cut(stored))
+    except EngineRefused:
+        return replace(backup, is_cut=True)
 
 
 def _forget(repository: Repository, ids: list[str]) -> None:

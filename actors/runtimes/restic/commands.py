@@ -26,6 +26,10 @@ class Result(NamedTuple):
 class Command(Protocol):
     """A program that has been started."""
 
+    @property
+    def errors(self) -> str:
+        """The error output so far."""
+
     def wait(self, timeout_s: float) -> Result | None:
         """Wait for the program, and return its result, or None if it still runs."""
 

@@ -9,11 +9,20 @@ from .commands import Result
 from .losses import check_index, repair_index
 from .repository import Repository
 
+_LIST_LENGTHS = r'find "$@" -name .raftyard-new -prune -o -type f -printf "%s\n"'
+
 
 def verify_index(repository: Repository) -> set[str]:
     """Repair the index before an upload. Returns the index files, which `confirm_snapshot` needs."""
     repair_index(repository)
     return repository.ids("index")
+
+
+def tag_contents(repository: Repository) -> tuple[str, ...]:
+    """Return the tag with which `cuts.py` can later confirm that a snapshot is whole. The data must not change between
+    this and the upload, so it has to be a local copy."""
+    result = repository.script(_LIST_LENGTHS, "measuring the local copy", repository.place.data, *repository.place.nested)
+    return () if result.code else (output.Contents.from_lengths(result.output.split()).as_tag(),)
 
 
 def confirm_snapshot(repository: Repository, result: Result, indexes: set[str]) -> str:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from pathlib import Path
-from threading import Lock
 
 from ...state.values.volume_backups import Snapshot
 from ..interface import BackupTask, EngineRefused
@@ -13,15 +11,15 @@ from ..reasons import end_of_output
 from ..shell_scripts import read_script
 from .backup import back_up
 from .commands import Command, Limit, Place, TimeIsUp, finish
+from .host_memory import HostMemory
 from .local_copy import NoLocalCopy, install_program
-from .losses import look_for_loss
+from .losses import look_for_loss, make_index_readable
 from .repository import Repository
 from .restore import find_backup, restore
 from .ssh import logged_in
 from .texts import store_text
 
 BEFORE = "the command before the backup"
-KNOWN_HOSTS = "backup_known_hosts"
 MAX_REASON = 200
 SAVE_REDIS = ("sh", "-c", read_script(__file__, "save_redis.sh"), "sh")
 _SAVING = Limit(total_s=10 * 60, idle_s=10 * 60, stuck_s=5 * 60, is_blind=True)
@@ -46,38 +44,37 @@ def await_save(command: Command, task: BackupTask) -> bool:
 
 
 @contextmanager
-def open_repository(task: BackupTask, place: Place, folder: Path) -> Iterator[Repository]:
+def open_repository(task: BackupTask, place: Place, memory: HostMemory) -> Iterator[Repository]:
     """Provide the task's repository, and log in if it needs that."""
-    repository = Repository(place, task)
-    with logged_in(repository, folder / KNOWN_HOSTS) if task.settings.is_sftp else nullcontext():
+    repository = Repository(place, task, memory)
+    with logged_in(repository, memory.known_hosts) if task.settings.is_sftp else nullcontext():
+        repository.remove_abandoned_locks()
         try:
             yield repository
         finally:
-            repository.remove_abandoned_lock()
+            repository.remove_abandoned_locks()
 
 
 def carry_out(
-    task: BackupTask, open_place: Callable[[bool], AbstractContextManager[Place]], folder: Path, creating: Lock
+    task: BackupTask, open_place: Callable[[bool], AbstractContextManager[Place]], memory: HostMemory
 ) -> tuple[Snapshot, ...] | None:
     """See `RuntimeVolumes.back_up`. `open_place` is told whether the place is for a local copy, and may then raise
-    NoLocalCopy. `folder` is where the runtime stores its own files. All of its jobs share the lock `creating`, because
-    creating a repository twice at once destroys it, and the cluster's backup does not take turns with the others."""
+    NoLocalCopy."""
     if task.kind == "backup" and task.uses_copy:
         try:
             with open_place(True) as place:
-                install_program(Repository(place, task))
-                return _carry_out_in(task, place, folder, creating)
+                install_program(Repository(place, task, memory))
+                return _carry_out_in(task, place, memory)
         except NoLocalCopy as reason:
             task.control.no_copy_reason = str(reason)[:MAX_REASON]
     with open_place(False) as place:
-        return _carry_out_in(task, place, folder, creating)
+        return _carry_out_in(task, place, memory)
 
 
-def _carry_out_in(task: BackupTask, place: Place, folder: Path, creating: Lock) -> tuple[Snapshot, ...] | None:
-    with open_repository(task, place, folder) as repository:
+def _carry_out_in(task: BackupTask, place: Place, memory: HostMemory) -> tuple[Snapshot, ...] | None:
+    with open_repository(task, place, memory) as repository:
         if task.kind in ("backup", "store") and not repository.open():
-            with creating:
-                repository.create()
+            repository.create()
         if task.kind == "backup":
             return back_up(repository)
         if task.kind == "store":
@@ -90,6 +87,7 @@ def _carry_out_in(task: BackupTask, place: Place, folder: Path, creating: Lock) 
         if not repository.open():
             return ()
         if task.kind == "check":
+            make_index_readable(repository)
             look_for_loss(repository)
             repository.read_back(task.snapshot)
             return None

@@ -2,23 +2,25 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
+from functools import partial
 
 import msgspec
 
+from ...state.specs.credentials import hidden_text
 from ..interface import BackupTask, EngineConflict, EngineRefused
 from . import output
 from .commands import FINISHING, OPENING, TRANSFER, Command, Limit, Place, Result, TimeIsUp, finish
+from .cuts import Cuts
+from .host_memory import HostMemory
+from .lockers import ANNOUNCE, AnnouncedCommand, Locker, ResticLock
 
 OLDEST = "0.14"
-STALE_MS = 31 * 60_000
-"""restic renews its locks every five minutes, and regards them as stale after thirty."""
 _RESTIC = (
     "command -v restic >/dev/null || exit 127; "
-    """exec {timeout} sh -c 'echo $$ 2>/dev/null >"$0"; exec restic "$@"' "{pid_file}" "$@" """
+    """exec {timeout} sh -c '{announce}; exec restic "$@"' sh "$@" """
 )
-_PID_FILE = "$PRIVATE/restic.pid"
+_LIST_LENGTHS = """{ restic ls --json --no-lock "$1" || echo failed; } | grep -oE ',"size":[0-9]+|^failed$'"""
 _TIDYING = Limit(total_s=10, idle_s=10, stuck_s=10, can_cancel=False)
 TIMED_OUT = (124, 137)
 """The exit codes of `timeout` after it has interrupted or killed its command."""
@@ -31,9 +33,8 @@ displace none in `restic forget --keep-last`."""
 _NOTE = 'text=$1 && shift && echo "$text $(date +%FT%T.%N)" | restic backup --quiet --force --stdin "$@"'
 
 
-class _Lock(msgspec.Struct):
-    time: str
-    pid: int = 0
+class NoRepository(EngineRefused):
+    """The repository does not exist, and the task may not create it."""
 
 
 def environment(task: BackupTask, repository: str) -> dict[str, str]:
@@ -47,18 +48,22 @@ class Repository:
     """The repository of a backup task. All methods raise EngineRefused, or EngineConflict if it is worth trying
     again."""
 
-    def __init__(self, place: Place, task: BackupTask) -> None:
+    def __init__(self, place: Place, task: BackupTask, memory: HostMemory) -> None:
         self.place = place
         self.task = task
         self.variables: dict[str, str] = {}
         """Added to the environment of commands."""
-        self._was_interrupted = False
-        """Whether a restic that may have had a lock was interrupted. `_PID_FILE` then keeps its process ID."""
+        self.cuts = Cuts(memory.locate_trees(task), self._count_contents)
+        self._memory = memory
+        self._address = hidden_text(task.settings.to).rstrip("/")
 
     def script(self, text: str, what: str, *words: str, limit: Limit = TRANSFER, secret: str = "") -> Result:
         """Run a script with `start_script`, and wait for it."""
+        return self._finish(self.start_script(text, *words, secret=secret), what, limit)
+
+    def _finish(self, command: Command, what: str, limit: Limit) -> Result:
         try:
-            return finish(self.start_script(text, *words, secret=secret), what, limit, self.task.control)
+            return finish(command, what, limit, self.task.control)
         except TimeIsUp as error:
             last = error.errors.strip().splitlines()[-1:]
             raise EngineRefused(": ".join([str(error), *map(self.reason, last)])) from None
@@ -80,14 +85,15 @@ class Repository:
         return result
 
     def _run_restic(self, what: str, words: tuple[str, ...], limit: Limit) -> Result:
-        pid_file = "/dev/null" if self._was_interrupted else _PID_FILE
-        script = _RESTIC.format(timeout=limit.timeout_command, pid_file=pid_file)
-        try:
-            result = self.script(script, what, *words, limit=limit)
-        except EngineRefused:
-            self._was_interrupted |= "--no-lock" not in words
-            raise
-        self._was_interrupted |= result.code in TIMED_OUT
+        if "--no-lock" in words:
+            return self.script(_RESTIC.format(timeout=limit.timeout_command, announce=":"), what, *words, limit=limit)
+        script = _RESTIC.format(timeout=limit.timeout_command, announce=ANNOUNCE)
+        lockers = self._memory.lockers
+        with lockers.running(self._address) as locker:
+            command = AnnouncedCommand(self.start_script(script, *words), partial(lockers.record, locker))
+            result = self._finish(command, what, limit)
+            # Any failure can leave the lock, for example a lost connection.
+            locker.has_unlocked = not result.code or output.is_locked(result)
         return result
 
     def upload(self, what: str, tags: tuple[str, ...], *options: str, limit: Limit = TRANSFER) -> Result:
@@ -134,18 +140,30 @@ class Repository:
             self.checked(result)
             return True
         if not self.task.is_first:
-            raise EngineRefused("the repository has disappeared; mount it again, or create it with `restic init`")
+            raise NoRepository("the repository has disappeared; mount it again, or create it with `restic init`")
         return False
 
     def create(self) -> None:
         """Create the repository, unless another job has just done so."""
-        if not self.open():
-            self.checked(self.restic("creating the repository", "init", limit=FINISHING))
+        with self._memory.creating:
+            if not self.open():
+                self.checked(self.restic("creating the repository", "init", limit=FINISHING))
 
     def snapshots(self) -> output.Listing:
         name, project_name = self.task.name, self.task.project_name
         own = () if project_name else ("--host", name)  # restic cannot combine two filters with "or".
-        return output.read_snapshots(self.read("listing the backups", "snapshots", "--json", *own), name, project_name)
+        shown = self.read("listing the backups", "snapshots", "--json", *own)
+        listing = output.read_snapshots(shown, name, project_name)
+        self.cuts.mark(listing.backups)
+        return listing
+
+    def _count_contents(self, backup: output.Stored) -> output.Contents:
+        """Count the files of a backup. `restic stats` would count hard links only once, unlike `restic backup`."""
+        result = self.script(_LIST_LENGTHS, "examining a backup", backup.id)
+        has_no_files = result.code == 1
+        if "failed" in result.output or (result.code and not has_no_files):
+            raise EngineRefused(self.reason(result.errors))
+        return output.Contents.from_lengths(result.output.replace(',"size":', "").split())
 
     def ids(self, kind: str) -> set[str]:
         """List the repository's files of one kind: index, packs or snapshots."""
@@ -162,24 +180,46 @@ class Repository:
         """Delete the data that no snapshot needs."""
         self.checked(self.restic("deleting old backups", "prune", "--quiet", *options))
 
-    def remove_abandoned_lock(self) -> None:
-        """Remove the lock of a restic that we have interrupted. It leaves one if it had only just taken it, and that
-        would hold up deletions, or even all backups, until it is stale."""
-        if self._was_interrupted:
+    def remove_abandoned_locks(self) -> None:
+        """Remove the locks that our own processes have left, also before a crash. They would hold up deletions, or even
+        all backups, until they are stale."""
+        if self._memory.lockers.list_ended(self._address):
             with suppress(EngineConflict, EngineRefused):
-                pid = self.script(f'cat "{_PID_FILE}"', "removing a lock", limit=_TIDYING).output.strip()
-                self._unlock(_TIDYING, ended_pid=pid)
+                self._unlock(_TIDYING)
 
-    def _unlock(self, limit: Limit, ended_pid: str = "") -> bool:
-        """Remove all locks if they are stale, or belong to our ended process, and return whether that was done. A plain
-        `restic unlock` would also remove a fresh lock of another machine or container with the same host name, because
-        it cannot see that process."""
-        now_ms = time.time() * 1_000
-        for id in self.checked(self.restic("reading the locks", "list", "locks", "--no-lock", limit=limit)).split():
-            shown = self.restic("reading a lock", "cat", "lock", id, "--no-lock", limit=limit)
-            if shown.code:
-                continue
-            lock = msgspec.json.decode(shown.output, type=_Lock)
-            if now_ms - output.ms_of(lock.time) < STALE_MS and str(lock.pid) != ended_pid:
+    def _unlock(self, limit: Limit) -> bool:
+        """Remove all locks if they are stale, or were left by our own processes, and return whether that was done. A
+        plain `restic unlock` would also remove a fresh lock of another machine or container with the same host name,
+        because it cannot see that process."""
+        lockers = self._memory.lockers
+        with self._memory.unlocking:
+            ended = lockers.list_ended(self._address)
+            locks = self._read_locks(limit)
+            if locks is None or lockers.is_any_running(self._address):
                 return False
-        return not self.restic("removing stale locks", "unlock", limit=limit).code
+            lockers.forget([locker for locker in ended if not any(map(locker.has_made, locks))])
+            if not all(self._is_abandoned(lock, ended, limit) for lock in locks):
+                return False
+            return not locks or not self.restic("removing stale locks", "unlock", "--no-lock", limit=limit).code
+
+    def _read_locks(self, limit: Limit) -> list[ResticLock] | None:
+        """Read all locks that are readable. Returns None if one was renewed or released meanwhile."""
+        locks = []
+        for id in self._list_locks(limit):
+            shown = self.restic("reading a lock", "cat", "lock", id, "--no-lock", limit=limit)
+            if not shown.code:
+                locks.append(msgspec.json.decode(shown.output, type=ResticLock))
+            elif id not in self._list_locks(limit):
+                return None
+        return locks
+
+    def _list_locks(self, limit: Limit) -> list[str]:
+        return self.checked(self.restic("reading the locks", "list", "locks", "--no-lock", limit=limit)).split()
+
+    def _is_abandoned(self, lock: ResticLock, ended: list[Locker], limit: Limit) -> bool:
+        if lock.is_stale:
+            return True
+        if not any(locker.has_made(lock) for locker in ended):
+            return False
+        # After a reboot, another program may have that process ID, and restic would send it SIGHUP.
+        return bool(self.script('kill -0 "$1"', "looking for a process", str(lock.pid), limit=limit).code)

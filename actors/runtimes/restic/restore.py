@@ -10,12 +10,13 @@ from contextlib import suppress
 
 import msgspec
 
-from ...state.values.volume_backups import CANCELLED, Snapshot
-from ..interface import EngineConflict, EngineRefused
+from ...state.values.volume_backups import CANCELLED, CUT_ADVICE, Snapshot, describe_cut
+from ..interface import BackupTask, EngineConflict, EngineRefused
 from ..shell_scripts import read_script
 from . import output
 from .backup import add_snapshot
 from .commands import FINISHING
+from .losses import make_index_readable
 from .nested import NESTED, NestedVolume, choose_heirs, read_directories
 from .repository import Repository
 
@@ -59,18 +60,42 @@ def restore(repository: Repository) -> tuple[Snapshot, ...] | None:
     except EngineRefused as error:
         raise EngineConflict(f"{error}; the data is incomplete until this succeeds") from None
     with suppress(EngineRefused):
-        return tuple(stored.as_backup() for stored in repository.snapshots().backups)
+        return _list_as_requested(repository)
     return None
 
 
+def _list_as_requested(repository: Repository) -> tuple[Snapshot, ...]:
+    """List all backups. The restored one keeps the ID by which the cluster knows it, and looks up its age."""
+    id, listed = repository.task.snapshot, repository.snapshots().backups
+    for restored in _match_id(listed, id):
+        if not restored.id.startswith(id):
+            restored.id = id
+    return tuple(stored.as_backup() for stored in listed)
+
+
+def _match_id(backups: list[output.Stored], id: str) -> list[output.Stored]:
+    """Select the backups with this ID, or else the ones that had it until restic copied, retagged or repaired them."""
+    found = [stored for stored in backups if stored.id.startswith(id)]
+    return found or [stored for stored in backups if stored.original.startswith(id)]
+
+
 def find_backup(repository: Repository) -> output.Stored:
-    """Open the repository, and find the backup that the task restores."""
+    """Open the repository, and find the backup that the task restores. Raises EngineRefused if restic has cut data out
+    of that backup, unless the task accepts this."""
     task = repository.task
-    listed = repository.snapshots().backups if repository.open() else []
-    found = [stored for stored in listed if stored.id.startswith(task.snapshot)]
+    listed: list[output.Stored] = []
+    if repository.open():
+        make_index_readable(repository)
+        listed = repository.snapshots().backups
+    found = _match_id(listed, task.snapshot)
     if len(found) != 1:
         raise EngineRefused(f"the repository has no backup {task.snapshot} of {task.name}")
-    return found[0]
+    [backup] = found
+    backup.is_cut = repository.cuts.is_cut(backup)
+    if backup.is_cut and not task.accepts_loss:
+        task.control.corrected_list = tuple(stored.as_backup() for stored in listed)
+        raise EngineRefused(f"{describe_cut(backup.id[:8])}; {CUT_ADVICE}")
+    return backup
 
 
 def _fetch(repository: Repository, free_mib: int) -> None:
@@ -82,40 +107,46 @@ def _fetch(repository: Repository, free_mib: int) -> None:
     needed_mib, options = _needs(repository, backup)
     if free_mib <= needed_mib and not repository.place.make_room(needed_mib):
         raise EngineRefused(f"the backup needs {needed_mib} MiB, and the disk of {task.node} has {free_mib} MiB free")
-    if not task.accepts_loss:
-        _save_present_data(repository)
+    # Whoever accepts a partial backup has not given up the present data, which may be better.
+    if backup.is_cut or _find_homeless(task, backup):
+        _save_present_data(repository, "a partial backup only replaces data that has a backup")
+    elif not task.accepts_loss:
+        _save_present_data(repository, "to replace it without a backup, add --accept-loss")
     downloads = {heir.directory: (stored.directory, "--include", stored.directory) for stored, heir in heirs.items()}
     others = ("--exclude", NESTED) if read_directories(backup.paths) else ()
-    for directory, words in (downloads | {repository.place.data: (backup.paths[0], *others)}).items():
-        repository.checked(
-            repository.script(_STEPS, "the download", directory, "download", backup.id, *words, *options)
-        )
+    downloads[repository.place.data] = backup.paths[0], *others
+    for directory, words in downloads.items():
+        result = repository.script(_STEPS, "the download", directory, "download", backup.id, *words, *options)
+        repository.checked(result)
+
+
+def _find_homeless(task: BackupTask, backup: output.Stored) -> NestedVolume | None:
+    """Find an anonymous volume of a backup that no replica would get."""
+    stored = read_directories(backup.paths)
+    return next((one for one in stored if not any(mount.encloses(one.path) for mount in task.mounts)), None)
 
 
 def _provide_nested(repository: Repository, backup: output.Stored) -> dict[NestedVolume, NestedVolume]:
     """Prepare the anonymous volumes that get files of a backup, and return them by their counterparts in it."""
     task, place = repository.task, repository.place
-    stored = read_directories(backup.paths)
-    for volume in stored:
-        if not task.accepts_loss and not any(mount.encloses(volume.path) for mount in task.mounts):
-            raise EngineRefused(
-                f"the backup has the files of {volume.service} in {volume.path}, but no service mounts {task.name} "
-                "above that path; mount it as before, or add --accept-loss to restore it without these files"
-            )
-    heirs = choose_heirs(stored, task.mounts)
+    if not task.accepts_loss and (homeless := _find_homeless(task, backup)):
+        raise EngineRefused(
+            f"the backup has the files of {homeless.service} in {homeless.path}, but no service mounts {task.name} "
+            "above that path; mount it as before, or add --accept-loss to restore it without these files"
+        )
+    heirs = choose_heirs(read_directories(backup.paths), task.mounts)
     place.provide_nested([*heirs.values()])
     for directory in place.nested:
         _free_mib(repository, directory)
     return heirs
 
 
-def _save_present_data(repository: Repository) -> None:
+def _save_present_data(repository: Repository, advice: str) -> None:
     try:
         add_snapshot(repository, "replaced")
     except EngineRefused as error:
         if repository.task.control.is_cancelled:
             raise
-        advice = "to replace it without a backup, add --accept-loss"
         raise EngineRefused(f"the present data could not be backed up first: {error}; {advice}") from None
 
 

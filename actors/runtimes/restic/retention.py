@@ -1,9 +1,9 @@
 """Decides which backups `keep` retains.
 
 These are the rules of `restic forget`, in UTC, with three additions. First, the last backup of every history is kept,
-so that data that has started again from scratch never displaces the earlier data. Second, an incomplete backup never
-displaces a complete one. Third, rules by period also keep all recent backups, because the last backup of a day may have
-been made after a mishap.
+so that data that has started again from scratch never displaces the earlier data. Second, a damaged or incomplete backup
+never displaces a better one. Third, rules by period also keep all recent backups, because the last backup of a day may
+have been made after a mishap.
 """
 
 from __future__ import annotations
@@ -40,8 +40,9 @@ def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
     if keep == Keep():
         return tuple(snapshots)
     backups = [snapshot for snapshot in snapshots if not snapshot.is_replaced]
-    complete = [backup for backup in backups if not backup.lacks]
-    staying = _select_ids(backups, keep) | _select_ids(complete, keep)
+    whole = [backup for backup in backups if not backup.is_cut]
+    complete = [backup for backup in whole if not backup.lacks]
+    staying = _select_ids(backups, keep) | _select_ids(whole, keep) | _select_ids(complete, keep)
     return tuple(snapshot for snapshot in snapshots if snapshot.is_replaced or snapshot.id in staying)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...state.values.volume_backups import Snapshot
 from .cleanup import apply_retention, with_room
 from .confirmation import confirm_snapshot, verify_index
-from .output import REPAIRED, Stored
+from .output import REPAIRED, Contents, Stored
 from .repository import Repository
 
 MAX_PART = 100_000
@@ -29,7 +29,7 @@ def store_text(repository: Repository) -> tuple[Snapshot, ...]:
 def _upload_file(repository: Repository, file: str) -> str:
     task = repository.task
     indexes = verify_index(repository)
-    tags = f"raftyard,node={task.node},history={task.history}"
+    tags = f"raftyard,node={task.node},history={task.history},{Contents(1, len(task.text)).as_tag()}"
     if task.control.has_lost_data:
         tags += f",{REPAIRED}"
     result = repository.restic("the upload", "backup", "--force", "--host", task.name, "--tag", tags, file)

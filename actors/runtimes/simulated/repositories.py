@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable
 from typing import Protocol
 
-from ...state.values.volume_backups import CANCELLED, Snapshot
+from ...state.values.volume_backups import CANCELLED, CUT_ADVICE, Snapshot, describe_cut
 from ...units import NS_PER_MS, ns_from_s
 from ..interface import BackupTask, EngineRefused
 from ..restic import retention
@@ -65,13 +65,17 @@ class SimulatedRepositories:
                 for expired in known.keys() - {*staying}:
                     del known[expired]
         elif task.kind in ("find", "restore"):
-            found = next((data for snapshot, data in known.items() if snapshot.id == task.snapshot), None)
-            if found is None:
+            backup = next((snapshot for snapshot in known if snapshot.id == task.snapshot), None)
+            if backup is None:
                 raise EngineRefused(f"the repository has no backup {task.snapshot} of {task.name}")
+            if backup.is_cut and not task.accepts_loss:
+                task.control.corrected_list = tuple(known)
+                raise EngineRefused(f"{describe_cut(backup.id)}; {CUT_ADVICE}")
             if task.kind == "find":
                 return None
+            found = known[backup]
             present = volumes.setdefault(task.volume, SimulatedVolume())
-            if present.written_ns and not task.accepts_loss:
+            if present.written_ns and (backup.is_cut or not task.accepts_loss):
                 self._add(task, store, now_ns(), is_replaced=True)
             present.written_ns = dict(found.written_ns)
             present.database = found.database

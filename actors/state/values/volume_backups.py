@@ -16,6 +16,11 @@ EMPTY = "empty"
 """The value of `Snapshot.history` for all backups that contain no files."""
 CANCELLED = "it was cancelled"
 IN_TRIAL = "this cluster was restored as a trial, and makes no backups"
+CUT_ADVICE = "choose another backup, or add --accept-loss to restore what is left"
+
+
+def describe_cut(id: str) -> str:
+    return f"the backup {id} is damaged: restic has cut lost data out of its files"
 
 
 class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -47,6 +52,8 @@ class Snapshot(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """Whether it was only made because a restore had gone back to an earlier backup."""
     is_unpaused: bool = False
     """Whether the services kept writing because of `no_copy_reason`."""
+    is_cut: bool = False
+    """Whether restic has cut lost data out of it, so that files are truncated or missing. Users see it as damaged."""
 
     @property
     def is_extra(self) -> bool:

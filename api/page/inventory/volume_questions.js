@@ -22,11 +22,13 @@ export async function restoreQuestion({ actions, cluster }, { name, pool, servic
   );
   if (!hosts.length) throw new Error(`No host can take ${name} at the moment.`);
   const dateOf = (time) => new Date(time).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
-  const textOf = ({ age_s: since, is_empty: isEmpty, is_replaced: isReplaced, lacks, release, size_mib: size, time }) =>
+  const isDamaged = (id) => Boolean(backups.find((backup) => backup.id === id).is_damaged);
+  const textOf = ({ id, age_s: since, is_empty: isEmpty, is_replaced: isReplaced, lacks, release, size_mib: size, time }) =>
     [
       dateOf(time),
       since != null && `${age(since)} old`,
       isEmpty ? 'empty' : size != null && bytes(size),
+      isDamaged(id) && 'damaged',
       lacks && 'incomplete',
       release && `before release ${release}`,
       isReplaced && 'replaced by a restore',
@@ -37,9 +39,10 @@ export async function restoreQuestion({ actions, cluster }, { name, pool, servic
       dateOf(backups.find((backup) => backup.id === id).time)
     } will be missing from the volume.`,
     lacksOf(id) && `This backup lacks ${some(lacksOf(id))}, which is not restored.`,
+    isDamaged(id) && 'This backup is damaged: restic has cut lost data out of its files. Only the rest is restored.',
     id === chosen && other &&
     `The other choice is the backup of ${textOf(backups.find((backup) => backup.id === other))}.`,
-    present === 'discard'
+    present === 'discard' && !isDamaged(id)
       ? 'The current data on that host is lost permanently.'
       : home.includes(node) && 'The current data is backed up first.',
     pool && !home.includes(node) &&
@@ -66,7 +69,7 @@ export async function restoreQuestion({ actions, cluster }, { name, pool, servic
     linesFor,
     confirm: 'Restore',
     isDanger: true,
-    requestsFor: (id, node, present) => [actions.restoreVolume(name, id, node, present === 'discard')],
+    requestsFor: (id, node, present) => [actions.restoreVolume(name, id, node, present === 'discard' || isDamaged(id))],
   };
 }
 

@@ -91,7 +91,7 @@ def _for_network(task: BackupTask, variables: dict[str, str], *, is_remote: bool
 
 
 class ResticCommand(BackgroundCommand):
-    """Implements `Command`. It is the only one in its container."""
+    """Implements `Command`. Stopping it also stops the watcher of a local copy, the only other one in its container."""
 
     def __init__(
         self, api: EngineApi, container: str, words: Sequence[str], variables: Mapping[str, str], folder: str
