@@ -110,3 +110,13 @@ def test_a_restore_to_a_node_promises_no_backup_of_the_data_on_other_hosts(capsy
     monkeypatch.setattr("sys.stdin", io.StringIO("y\n"))
     confirm_restore(backups(results=[NEWEST]), None, [], accepts_loss=False, node="node_2")
     assert "Only the data that is already on node_2 is backed up first." in " ".join(capsys.readouterr().err.split())
+
+
+def test_consent_to_a_damaged_backup_does_not_give_up_the_current_data(capsys, monkeypatch):
+    shown = backups(results=[NEWEST | {"is_damaged": True}], to_restore="4bba301e")
+    assert confirm_restore(shown, None, [], accepts_loss=False) == "4bba301e"
+    assert not capsys.readouterr().err, "nobody is asked about a restore that the server refuses"
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\n"))
+    confirm_restore(shown, None, [], accepts_loss=True)
+    said = " ".join(capsys.readouterr().err.split())
+    assert "it is damaged" in said and "Its current data is backed up first." in said

@@ -73,7 +73,7 @@ class BackedUpShop(ExitStack):
 
     def start(self) -> None:
         settings = {"PORT": str(self._port), "NODES": "1", "ALLOW_MOUNTS": str(self._folder)}
-        settings |= {"RESTIC_CACHE_DIR": str(self._disk / "cache"), "TOKEN": TOKEN}
+        settings |= {"TOKEN": TOKEN}
         settings |= {"RUNTIME": "container", "DOCKER_HOST": self.docker} if self.docker else {"RUNTIME": "process"}
         self.server = YardProcess(self._disk, "serve", "--data", "data", **_find_program(), **settings)
         self.server.wait_for_line("leads cluster 0")

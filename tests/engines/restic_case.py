@@ -19,10 +19,10 @@ RESTIC = shutil.which("restic")
 DATA = Mount(source="data", target="/data")
 
 
-def repository_in(folder: Path, name: str = "recorded_repository.tar.gz") -> Path:
-    """One backup of shop_data with the file `orders`, as 9366b918 makes them with restic 0.14. Its key is cheap to
-    derive, which saves half a second in each call of restic."""
-    with tarfile.open(Path(__file__).with_name(name)) as recorded:
+def repository_in(folder: Path, archive: str = "recorded_repository.tar.gz") -> Path:
+    """By default, one backup of shop_data with the file `orders`, as 9366b918 makes them with restic 0.14. Its key is
+    cheap to derive, which saves half a second in each call of restic."""
+    with tarfile.open(Path(__file__).with_name(archive)) as recorded:
         for entry in recorded:
             file = folder / "backups" / entry.name
             file.parent.mkdir(parents=True, exist_ok=True)

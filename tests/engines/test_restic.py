@@ -1,5 +1,6 @@
 """Volumes are backed up and restored with restic, to a directory and by SFTP."""
 
+import json
 import os
 import shutil
 import socket
@@ -32,6 +33,7 @@ from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 from raftyard.actors.runtimes.restic import commands, repository
 from raftyard.actors.runtimes.restic.commands import Limit
 from raftyard.actors.runtimes.restic.local_copy import LocalCopy
+from raftyard.actors.runtimes.restic.lockers import Lockers
 from raftyard.actors.state.specs.backups import Keep
 from raftyard.actors.state.specs.containers import Healthcheck, Mount
 from raftyard.actors.state.values.volume_backups import AnonymousPath
@@ -95,6 +97,34 @@ def test_a_volume_is_backed_up_checked_and_restored(runtime: Runtime, tmp_path: 
     [replaced] = [one for one in found if one.is_replaced]
     kept = runtime.volumes.back_up(task("backup", to, keep=Keep(last=1))) or ()
     assert (replaced in kept, first in kept, len(kept)) == (True, False, 3)
+
+
+@pytest.mark.release("long-engine-tests")
+def test_a_restarted_runtime_removes_the_lock_of_its_own_prune(runtime: Runtime, tmp_path: Path, monkeypatch) -> None:
+    to = repository_in(tmp_path)
+    start(runtime, 1, "sleep 1000")
+
+    def crash(self: repository.Repository) -> None:
+        """Take an exclusive lock, and lose the power."""
+        self.script('mkfifo "$PRIVATE/never"', "preparing")
+        never = self.script('printf %s "$PRIVATE/never"', "preparing").output
+        with ThreadPoolExecutor() as pool:
+            pool.submit(self.restic, "pruning", "key", "passwd", "--new-password-file", never)
+            [file] = until(lambda: [*to.glob(f"locks/{'?' * 64}")] and [*tmp_path.rglob("backup_lockers")])
+            stored = file.read_bytes()
+            self.script(f"kill -KILL {json.loads(stored)[0]['pid']}", "crashing")
+        file.write_bytes(stored)
+        self._memory.lockers = Lockers(file)  # A new server only has the file.
+        raise EngineAway("the power is off")
+
+    with monkeypatch.context() as patches, pytest.raises(EngineAway):
+        patches.setattr(repository.Repository, "prune", crash)
+        patches.setattr(repository.Repository, "remove_abandoned_locks", lambda _: None)
+        runtime.volumes.back_up(task("backup", to, pause=True))
+    assert [*to.glob("locks/*")]
+
+    assert len(runtime.volumes.back_up(task("backup", to))) == 3
+    assert not [*to.glob("locks/*"), *tmp_path.rglob("backup_lockers")]
 
 
 @pytest.mark.parametrize("containers", ["docker"], indirect=True)

@@ -226,6 +226,9 @@ EXAMPLES = {
     "The latest backup of shop_data failed its weekly check.": problem(
         "backup-broken", **BACKUP, reason="Wrong password."
     ),
+    "The latest backup of shop_data is damaged: restic has cut lost data out of its files.": problem(
+        "backup-damaged", **BACKUP
+    ),
     "The last backup of data lacks /data/db, which is in an anonymous volume.": problem(
         "backup-incomplete", service="db", volume="data", paths="/data/db"
     ),

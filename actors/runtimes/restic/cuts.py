@@ -4,8 +4,8 @@ Such a snapshot names its `original`, but so does one that was only copied or re
 their summary. These facts tell them apart, in this order:
 
 1. A copy or a new tag leaves the tree unchanged. Each host remembers the trees that it has seen.
-2. A cut snapshot has fewer files or bytes than were backed up. restic 0.17 and later record these figures, and for
-   older versions, a tag has them if they were known before the upload.
+2. A cut snapshot has fewer files or bytes than were backed up. restic 0.17 and later record these figures, but
+   older versions do not even show them. So a tag has them, too, if they were known before the upload.
 3. Without the figures, a tree that differs from the original's has been cut.
 
 A snapshot without any of these facts counts as whole.

@@ -24,6 +24,7 @@ const WORDS = {
   'no-takeover': 'no failover',
   'backup-old': 'backup overdue',
   'backup-broken': 'backup check failed',
+  'backup-damaged': 'backup damaged',
   'requests-fail': 'requests are failing',
   'listens-elsewhere': 'wrong port',
   'domain-closed': 'domain not served',

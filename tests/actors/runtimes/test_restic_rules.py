@@ -36,6 +36,11 @@ def test_the_last_backup_of_each_period_is_kept(keep: Keep, hours: list[int]) ->
     assert kept_hours([made(hours) for hours in range(600, -1, -6)], keep) == hours
 
 
+def test_a_cut_backup_displaces_neither_a_complete_nor_an_incomplete_one() -> None:
+    snapshots = [made(4), made(3), made(2, lacks=("/data/db",)), made(1, is_cut=True), made(0, is_cut=True)]
+    assert kept_hours(snapshots, Keep(last=1)) == [3, 2, 0]
+
+
 def test_the_last_backup_of_each_history_and_replaced_data_are_always_kept() -> None:
     snapshots = [made(9), made(8), made(7, history="a"), made(6, history="a", is_replaced=True)]
     snapshots += [made(hours, history="b") for hours in (3, 2, 1)]

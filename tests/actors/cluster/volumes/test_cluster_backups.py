@@ -13,7 +13,8 @@ from restored_cluster import ACCESS, SNAPSHOT, Restored
 
 from raftyard.actors import requests as r
 from raftyard.actors.errors import Conflict, InvalidRequest
-from raftyard.actors.messages import ARCHIVER, NodeAnswer
+from raftyard.actors.leader.volumes.creation_turns import TURN_S
+from raftyard.actors.messages import ARCHIVER, NodeAnswer, cluster_actor
 from raftyard.actors.system import Actor
 from raftyard.cli.backups.download import decode_archive
 from raftyard.cli.backups.hosts import Replay
@@ -85,6 +86,62 @@ def test_a_loss_is_reported_for_everything_in_the_repository_until_a_backup_find
         yard.run(1)
         yard.back_up()
         assert yard.problems() == []
+
+
+class CreatingArchiver(Actor):
+    """Takes longer than a turn lasts to create a simulated repository, and destroys it if somebody else has done so
+    meanwhile."""
+
+    def __init__(self, is_intact: dict[str, bool]) -> None:
+        super().__init__()
+        self.is_intact = is_intact
+        self.creating: Any = None
+
+    def on_receive(self, message: Any) -> None:
+        if message == "created":
+            self.is_intact[ACCESS.to] = ACCESS.to not in self.is_intact
+            self.answer(self.creating)
+        elif ACCESS.to not in self.is_intact and message.may_create:
+            self.creating = message
+        else:
+            self.answer(message)
+
+    def answer(self, message: Any) -> None:
+        result = replace(message.attempt, snapshot=SNAPSHOT) if ACCESS.to in self.is_intact else None
+        self.context.send(message.reply_to, NodeAnswer(ref=message.ref, node=ARCHIVER, value=result))
+
+
+@pytest.mark.parametrize("first", ["cluster", "volume"])
+def test_the_first_backups_of_the_cluster_and_of_a_volume_create_their_repository_once(first: str) -> None:
+    with Protected() as yard:
+        is_intact = yard.repositories.is_intact
+        yard.system.spawn(CreatingArchiver, ARCHIVER, is_intact)
+        yard.deploy(schedule="")
+        yard.until(lambda: not yard.backups()["under_way"], 5)
+        yard.repositories.takes_s["backup"] = 5
+        requests = [r.ScheduleClusterBackups(to=ACCESS.to), r.BackUpVolume(volume="shop_data")]
+        for request in requests if first == "cluster" else reversed(requests):
+            yard.system.send(cluster_actor("0"), request)
+            yard.run(1)
+        yard.run(3 * TURN_S)
+
+        is_creating = yard.system.peek(ARCHIVER).creating is not None
+        assert is_creating == (first == "cluster")
+        if is_creating:
+            yard.system.send(ARCHIVER, "created")
+        yard.until(lambda: yard.backups()["results"], TURN_S - 2)
+        assert (is_intact, yard.ask(r.DescribeClusterBackups())["id"]) == ({ACCESS.to: True}, SNAPSHOT.id)
+
+
+def test_a_first_backup_of_the_cluster_that_has_failed_gives_up_its_turn() -> None:
+    with Protected() as yard:
+        yard.system.spawn(FakeArchiver, ARCHIVER)
+        yard.deploy(schedule="")
+        with pytest.raises(Conflict, match="wrong password"):
+            yard.ask(r.ScheduleClusterBackups(to=ACCESS.to, password="typo"))
+        yard.ask(r.BackUpVolume(volume="shop_data"))
+        yard.until(lambda: yard.backups()["results"], TURN_S + 3)
+        assert yard.repositories.is_intact == {ACCESS.to: True}
 
 
 def test_services_wait_for_their_data_and_start_in_order_on_a_new_machine(tmp_path: Path) -> None:
