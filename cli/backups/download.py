@@ -39,7 +39,9 @@ def download_archive(access: VolumeBackup, id: str | None, *, is_trial: bool) ->
     from raftyard.actors.runtimes.processes.volume_backups import LocalPlace  # Windows cannot import this.
 
     os.environ.update(agent_variable(os.environ, os.getppid()))
-    task = BackupTask(kind="list", volume=NAME, name=NAME, node="this server", settings=access, is_first=True, is_read_only=is_trial)
+    task = BackupTask(
+        kind="list", volume=NAME, name=NAME, node="this server", settings=access, is_first=True, is_read_only=is_trial
+    )
     try:
         with TemporaryDirectory(prefix="raftyard-") as name:
             folder = Path(name)

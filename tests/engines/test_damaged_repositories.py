@@ -1,8 +1,8 @@
 """An unreadable index is rebuilt, and a backup from which restic has cut data is never taken for a whole one.
 
-`repaired_repository.tar.gz` has four backups of the file `orders`, the first and the last made by restic 0.14 from a local
-copy, and the others by 0.18 without one. restic 0.18 has cut the last two with `repair snapshots --forget`, and has then
-added a tag to all four.
+`repaired_repository.tar.gz` has four backups of the file `orders`. restic 0.14 has made the first and the last from a
+local copy, and 0.18 the others without one. restic 0.18 has cut the last two with `repair snapshots --forget`, and has
+then added a tag to all four.
 """
 
 import json
@@ -124,6 +124,7 @@ def test_a_retagged_backup_is_whole_and_is_found_by_its_former_id(volume: Volume
     restic(volume.to, "tag", "--add", "checked")
     shutil.rmtree(volume.folder / "backup_trees")
 
+    volume.run("check", snapshot=made.id)
     assert made in volume.run("restore", is_first=False, snapshot=made.id)
     kept = volume.run("backup", keep=Keep(last=1), kept_snapshots=(made.id,))
 

@@ -117,10 +117,11 @@ def test_a_restarted_runtime_removes_the_lock_of_its_own_prune(runtime: Runtime,
         self._memory.lockers = Lockers(file)  # A new server only has the file.
         raise EngineAway("the power is off")
 
-    with monkeypatch.context() as patches, pytest.raises(EngineAway):
+    with monkeypatch.context() as patches:
         patches.setattr(repository.Repository, "prune", crash)
         patches.setattr(repository.Repository, "remove_abandoned_locks", lambda _: None)
-        runtime.volumes.back_up(task("backup", to, pause=True))
+        with pytest.raises(EngineAway):
+            runtime.volumes.back_up(task("backup", to, pause=True))
     assert [*to.glob("locks/*")]
 
     assert len(runtime.volumes.back_up(task("backup", to))) == 3

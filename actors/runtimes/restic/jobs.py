@@ -89,6 +89,6 @@ def _carry_out_in(task: BackupTask, place: Place, memory: HostMemory) -> tuple[S
         if task.kind == "check":
             make_index_readable(repository)
             look_for_loss(repository)
-            repository.read_back(task.snapshot)
+            repository.read_back(find_backup(repository).id)
             return None
         return tuple(stored.as_backup() for stored in repository.snapshots().backups)

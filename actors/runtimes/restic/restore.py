@@ -80,8 +80,8 @@ def _match_id(backups: list[output.Stored], id: str) -> list[output.Stored]:
 
 
 def find_backup(repository: Repository) -> output.Stored:
-    """Open the repository, and find the backup that the task restores. Raises EngineRefused if restic has cut data out
-    of that backup, unless the task accepts this."""
+    """Open the repository, and find the backup that the task restores or checks. Raises EngineRefused if restic has cut
+    data out of that backup, unless the task accepts this."""
     task = repository.task
     listed: list[output.Stored] = []
     if repository.open():

@@ -1,9 +1,9 @@
 """Decides which backups `keep` retains.
 
 These are the rules of `restic forget`, in UTC, with three additions. First, the last backup of every history is kept,
-so that data that has started again from scratch never displaces the earlier data. Second, a damaged or incomplete backup
-never displaces a better one. Third, rules by period also keep all recent backups, because the last backup of a day may
-have been made after a mishap.
+so that data that has started again from scratch never displaces the earlier data. Second, a damaged or incomplete
+backup never displaces a better one. Third, rules by period also keep all recent backups, because the last backup of a
+day may have been made after a mishap.
 """
 
 from __future__ import annotations

@@ -23,7 +23,9 @@ export async function restoreQuestion({ actions, cluster }, { name, pool, servic
   if (!hosts.length) throw new Error(`No host can take ${name} at the moment.`);
   const dateOf = (time) => new Date(time).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
   const isDamaged = (id) => Boolean(backups.find((backup) => backup.id === id).is_damaged);
-  const textOf = ({ id, age_s: since, is_empty: isEmpty, is_replaced: isReplaced, lacks, release, size_mib: size, time }) =>
+  const textOf = (
+    { id, age_s: since, is_empty: isEmpty, is_replaced: isReplaced, lacks, release, size_mib: size, time },
+  ) =>
     [
       dateOf(time),
       since != null && `${age(since)} old`,
