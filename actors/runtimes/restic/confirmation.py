@@ -21,7 +21,9 @@ def verify_index(repository: Repository) -> set[str]:
 def tag_contents(repository: Repository) -> tuple[str, ...]:
     """Return the tag with which `cuts.py` can later confirm that a snapshot is whole. The data must not change between
     this and the upload, so it has to be a local copy."""
-    result = repository.script(_LIST_LENGTHS, "measuring the local copy", repository.place.data, *repository.place.nested)
+    result = repository.script(
+        _LIST_LENGTHS, "measuring the local copy", repository.place.data, *repository.place.nested
+    )
     return () if result.code else (output.Contents.from_lengths(result.output.split()).as_tag(),)
 
 
