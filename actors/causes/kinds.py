@@ -161,6 +161,14 @@ class VolumeVanished(Cause, frozen=True, kw_only=True):
     sentence = "its data has vanished: {volume} on {node}"
 
 
+class PathMissing(Cause, frozen=True, kw_only=True):
+    """A path that a replica mounts must exist, but does not."""
+
+    path: str
+    node: str
+    sentence = "waiting for {path}, which does not exist on {node}"
+
+
 class OtherWriter(Cause, frozen=True, kw_only=True):
     """A container or process that the user has to stop, as `remedy` says."""
 

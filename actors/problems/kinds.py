@@ -387,7 +387,8 @@ KINDS: Mapping[str, Kind] = {
     "volume-missing": Kind(
         severity="error",
         sentence="{replicas} cannot start: the volume {volume} has backups, but no data.",
-        reason="Restore it, or start with an empty volume: `raftyard volume use {volume} NODE --accept-loss`.",
+        reason="{disk}If the data is lost, restore it, or start with an empty volume: "
+        "`raftyard volume use {volume} NODE --accept-loss`.",
         command="raftyard volume restore {volume}",
         fails_after_s=0,
     ),
@@ -418,6 +419,13 @@ KINDS: Mapping[str, Kind] = {
         reason="It was deleted outside of Raftyard, for example by `docker volume prune`. To put its data back, scale "
         "{service} to 0 first. To start empty, run `raftyard volume use {volume} {node} --accept-loss`.",
         command="raftyard volume inspect {volume}",
+        fails_after_s=0,
+    ),
+    "path-missing": Kind(
+        severity="error",
+        sentence="{service} cannot start: {path} does not exist on {node}.",
+        reason="Mount its disk, or create it there. The service then starts by itself.",
+        command=INSPECT,
         fails_after_s=0,
     ),
     "volume-in-use": Kind(

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ..parsing.compose.values import is_off
+
 
 class Bind(NamedTuple):
     """`source` is mounted at `target` in the containers of a service."""
@@ -16,6 +18,7 @@ class Bind(NamedTuple):
     source: str
     target: str
     read_only: bool
+    must_exist: bool = False
 
 
 def binds_in(document: dict[str, Any]) -> list[Bind]:
@@ -35,7 +38,10 @@ def bind_of(service: str, entry: Any) -> Bind | None:
         source, target, *options = parts
         return Bind(service, source, posixpath.normpath(target), "ro" in "".join(options).split(","))
     if isinstance(entry, dict) and entry.get("type") == "bind" and isinstance(entry.get("source"), str):
-        return Bind(service, entry["source"], target_of(entry), str(entry.get("read_only")).lower() == "true")
+        options = entry.get("bind")
+        must_exist = isinstance(options, dict) and is_off(options.get("create_host_path"))
+        is_read_only = str(entry.get("read_only")).lower() == "true"
+        return Bind(service, entry["source"], target_of(entry), is_read_only, must_exist)
     return None
 
 

@@ -19,12 +19,14 @@ from ..parsing.compose.pre_start import omit_inherited
 from ..parsing.compose.profiles import INACTIVE, NONE_ENABLED, record_choice
 from ..storage.text_files import decoded
 from .binds import Bind, binds_in, relative_sources
+from .compose_versions import ask_compose_version
 from .docker_compose import (
     COMPLETE,
     DockerCompose,
     find_compose,
     find_newer_compose,
     installation_advice,
+    parse_version,
     upgrade_advice,
 )
 from .dotenv_file import variables_of
@@ -33,7 +35,13 @@ from .included_variables import check_included_settings, included_variable_files
 from .limits import check_limits
 from .lines import located
 from .plain import read_plain
-from .printed_config import may_lack_line_breaks, parse_config, restore_line_breaks, without_escapes
+from .printed_config import (
+    list_unstated_binds,
+    may_lack_line_breaks,
+    parse_config,
+    restore_line_breaks,
+    without_escapes,
+)
 from .seccomp import add_profiles
 from .secrets import CopiedFile, add_contents, add_included_contents, list_copied_files, variables_in
 from .sources import (
@@ -129,6 +137,7 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     if "x-raftyard" not in document:
         check_included_settings(sources)
     warnings += tuple(notes_on_included_extensions(sources))
+    _restore_required_paths(document, command, sources)
     omit_inherited(document)
     record_choice(document, _services_of_all_profiles(command, sources, stack))
     values = _values(command, sources, stack, variables_in(document))
@@ -142,6 +151,18 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     written = _with_written_paths(command, sources, stack) if binds_in(document) else None
     relative = relative_sources(document, written, project_folder(sources))
     return Loaded(document=document, warnings=warnings, relative=relative, unset=unset, copied=copied)
+
+
+def _restore_required_paths(document: dict[str, Any], command: tuple[str, ...], sources: Sources) -> None:
+    """Put back `create_host_path: false`, which Compose 2 does not print."""
+    unstated = list_unstated_binds(document)
+    if not unstated or parse_version(ask_compose_version(command))[:1] != (2,):
+        return
+    is_mentioned = any(b"create_host_path" in file.read_bytes() for file in compose_files(sources) if file.is_file())
+    for options in unstated:
+        # Beside other options, the key may never have been written.
+        if is_mentioned or not options:
+            options["create_host_path"] = False
 
 
 def _services_of_all_profiles(command: tuple[str, ...], sources: Sources, stack: str) -> list[str]:

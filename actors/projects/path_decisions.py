@@ -77,6 +77,10 @@ class RelativePath(NamedTuple):
         return not all(bind.read_only for bind in self.binds)
 
     @property
+    def must_exist(self) -> bool:
+        return any(bind.must_exist for bind in self.binds)
+
+    @property
     def volume(self) -> str:
         """The name of its volume in the stack. It only depends on the written path, and must never change."""
         plain = ".".join(re.findall(r"[A-Za-z0-9_-]+", self.written))
@@ -140,7 +144,7 @@ def decide_in_place(
         content = local_content(Path(path.source))
         if content.files and not content.files[0].is_data:
             return Decision("configs", "is sent as a config by each `raftyard up`", content)
-    if is_missing and _FILE_NAME.fullmatch(posixpath.basename(path.written)):
+    if is_missing and not path.must_exist and _FILE_NAME.fullmatch(posixpath.basename(path.written)):
         return Decision("bind", "does not exist, so it becomes a directory, as in Compose", source=path.source)
     return Decision("bind", source=path.source)
 
@@ -214,6 +218,8 @@ def decide(
         return Decision("refused", text)
     if content.kind in ("missing", "empty") and _was_sent(path, deployed, others):
         return Decision("refused", f"is {content.kind}, but the stack has files from it; put them back, or remove it")
+    if content.kind == "missing" and path.must_exist:
+        return Decision("refused", "does not exist, and create_host_path is false; mount its disk, or create it")
     return decision
 
 

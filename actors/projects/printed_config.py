@@ -16,6 +16,7 @@ import msgspec
 import yaml
 
 from ..parsing.yaml_limits import BASE_LOADER
+from .binds import listed
 from .file import WrongFile
 
 _INDENT = 2
@@ -55,6 +56,14 @@ def restore_line_breaks(value: Any, from_json: Any) -> Any:
         case str(), str() if from_json == f"\n{value}":
             return from_json
     return value
+
+
+def list_unstated_binds(document: dict[str, Any]) -> list[dict[str, Any]]:
+    """List the `bind` options of mounts that lack `create_host_path`. Compose 2 omits it if it is false, and later
+    versions omit it if it is true."""
+    entries = [entry for service in document["services"].values() for entry in listed(service, "volumes")]
+    options = [entry.get("bind") for entry in entries if isinstance(entry, dict) and entry.get("type") == "bind"]
+    return [bind for bind in options if isinstance(bind, dict) and "create_host_path" not in bind]
 
 
 def _state_indentation(text: str) -> Iterator[str]:

@@ -6,6 +6,7 @@ import re
 from pathlib import PurePosixPath
 
 from ..parsing.compose.extensions import OURS
+from ..parsing.compose.mounts import name_bind_options
 from ..state.specs.containers import Mount
 from .project import Document, Project, find_target
 
@@ -62,9 +63,11 @@ def name_volume(project: Project, service: str, mount: Mount, settings: Document
 
 
 def _write_bind(project: Project, mount: Mount) -> Document:
-    options = {"selinux" if word in ("z", "Z") else "propagation": word for word in mount.options.split(",") if word}
+    options = name_bind_options(mount.options.split(","))
     bind = {"type": "bind", "source": _write_source(project, mount), "target": _escape(mount.target)}
-    return bind | {"bind": options | {"create_host_path": True}} if options else bind
+    if options or mount.must_exist:
+        return bind | {"bind": options | {"create_host_path": not mount.must_exist}}
+    return bind
 
 
 def _write_source(project: Project, mount: Mount) -> str:

@@ -217,6 +217,8 @@ class Mount(TypedDict, total=False):
     shared: bool
     owner: VolumeOwner | None
     nocopy: bool
+    must_exist: bool
+    as_volume: bool
 
 
 class VolumeOwner(TypedDict, total=False):

@@ -86,7 +86,11 @@ def _inspect_container(engine: LocalEngine, id: str) -> Inspected:
     for mount in details.get("Mounts") or ():
         if mount.get("Type") == "volume":
             with suppress(ProjectError), engine.docker() as docker:
-                mount["Device"] = (docker.inspect_volume(mount["Name"]).get("Options") or {}).get("device")
+                options = docker.inspect_volume(mount["Name"]).get("Options") or {}
+                mount["Device"] = options.get("device")
+                flags = options.get("o", "").split(",")
+                if "ro" in flags and ("bind" in flags or "rbind" in flags):
+                    mount["RW"] = False  # The engine only reports the options of the mount.
     return details
 
 

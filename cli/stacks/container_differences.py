@@ -80,8 +80,8 @@ class Comparison(NamedTuple):
         if wanted is None or not self._is_same_source(mount, wanted):
             after = "would not be mounted" if wanted is None else f"would be {self._describe_mount(wanted)}"
             yield Difference(f"{path} is {source}, but {after}", _loses_files(mount, wanted))
-        elif wanted.read_only == bool(mount.get("RW")):
-            yield Difference(f"{path} would become {'read-only' if wanted.read_only else 'writable'}")
+        elif wanted.denies_writes == bool(mount.get("RW")):
+            yield Difference(f"{path} would become {'read-only' if wanted.denies_writes else 'writable'}")
         elif not wanted.source and self.slot > self.spec.replicas > 0 and _has_content(mount["Source"]):
             yield Difference(f"replica {self.slot} has data in {path}, but would not be started", is_loss=True)
 

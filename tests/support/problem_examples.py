@@ -7,6 +7,7 @@ from raftyard.actors.causes.kinds import (
     BrokenCheck,
     CheckFailed,
     OtherWriter,
+    PathMissing,
     RunByCompose,
     SecondDatabase,
     SecondWriter,
@@ -205,13 +206,16 @@ EXAMPLES = {
         "restore-stuck", **BACKUP, reason="The download has made no progress."
     ),
     "1 replica of shop_db cannot start: the volume shop_data has backups, but no data.": problem(
-        "volume-missing", **BACKUP, replicas="1 replica of shop_db"
+        "volume-missing", **BACKUP, replicas="1 replica of shop_db", disk=""
     ),
     "1 replica of shop_db cannot start: the volume shop_data has no data, and its backups cannot be read.": problem(
         "volume-unread", **BACKUP, replicas="1 replica of shop_db", reason="Wrong password."
     ),
     "shop_db cannot start: the volume shop_data had data, but no longer exists on node_1.": service(
         "shop_db", 1, notice=VolumeVanished(volume="shop_data", node="node_1")
+    ),
+    "shop_db cannot start: /mnt/disk/db does not exist on node_1.": service(
+        "shop_db", 1, notice=PathMissing(path="/mnt/disk/db", node="node_1")
     ),
     "shop_db cannot start: the container shop-db-1 writes to shop_data.": service(
         "shop_db", 1, notice=OtherWriter(runtime="container", writer="shop-db-1", volume="shop_data", remedy="stop it")

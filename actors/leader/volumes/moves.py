@@ -94,7 +94,13 @@ class VolumeMoves(Controller):
             if state.volume_table().pool_with(volume) is None
         ]
         jobs += [
-            VolumeJob(id=move.id, kind="receive", volume=volume, runtime=state.volumes.runtime_with(volume))
+            VolumeJob(
+                id=move.id,
+                kind="receive",
+                volume=volume,
+                runtime=state.volumes.runtime_with(volume),
+                must_exist=state.volumes.must_exist(volume),
+            )
             for move in moving.under_way()
             if move.target == engine
             for volume in filter(is_directory, move.volumes)

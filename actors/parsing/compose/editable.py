@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ...state.specs.backups import keep_backup_additions
 from ...state.specs.kept_settings import keep_settings
 from ...state.specs.redaction import redacted
-from ...state.specs.service import ServiceSpec, has_docker_ports, tidied
+from ...state.specs.service import ServiceSpec, has_docker_ports, prepared_like, tidied
 from ...state.specs.taken_over import with_taken_over
 from ...state.specs.ties import with_tie
 from ..errors import InvalidCall
@@ -45,6 +45,7 @@ def _describes(read: StackSpec, specs: Mapping[str, ServiceSpec]) -> bool:
         current = specs[name]
         if name in read.without_replicas:
             spec = replace(spec, replicas=current.replicas)
+        spec = prepared_like(spec, current.volumes)  # Earlier releases read the file without these settings.
         kept = replace(keep_settings(spec, current), backups=keep_backup_additions(spec.backups, current.backups))
         if _without_additions(redacted(kept)) != _without_additions(current):
             return False

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ...state.specs.containers import BIND_OPTIONS
+from ...state.specs.containers import BIND_OPTIONS, SELINUX_LABELS
 from ...state.specs.credentials import HIDDEN
 from ..errors import InvalidCall
 from ..expansion import SizeLimit
@@ -32,10 +32,9 @@ from .values import (
 KEYS = ("volumes", "tmpfs", "secrets", "configs")
 _LONG_FORM = ("type", "source", "target", "read_only", "volume", "bind", "tmpfs", "image", OURS)
 _VOLUME = ("name", "external", "driver", "driver_opts", OURS)
-_VOLUME_IGNORED = {
-    "nocopy": "a new volume gets the files that the image has in its place",
-    "labels": "volumes have no labels here",
-}
+_NO_LABELS = {"labels": "volumes have no labels here"}
+_BOUND_OPTIONS = ("", "bind", "rbind", "ro", "rw", "defaults")
+"""What `o` can contain in a volume that stands for a directory."""
 _SHORT_OPTIONS = ("ro", "rw", "nocopy", "cached", "delegated", "consistent", *BIND_OPTIONS)
 _OURS = ("anywhere", "shared")
 _OF_BACKUPS = {"backup": "", "on_loss": ""}
@@ -127,12 +126,18 @@ def _mount(volume: object, path: str, notes: Notes, shared: Shared) -> Iterator[
             mount |= {"type": "bind", "source": _host_path(source, f"{path}.source")} | options
             yield _with_own_settings(mount, given, path, notes, shared)
         case "volume":
-            details = notes.keys(wanted.get("volume"), f"{path}.volume", ("subpath",), _VOLUME_IGNORED)
+            details = notes.keys(wanted.get("volume"), f"{path}.volume", ("subpath", "nocopy"), _NO_LABELS)
             if details.get("subpath"):
                 hint = "mount the whole volume, or a directory of the host"
                 raise InvalidCall(f"{path}.volume.subpath", "mounting part of a volume is not supported", hint)
             if source:
                 mount = _with_own_settings(mount | _named_volume(source, shared, notes), given, path, notes, shared)
+            is_nocopy = bool(details.get("nocopy")) and not is_off(details["nocopy"])
+            if mount.get("as_volume"):
+                mount |= {"nocopy": True} if is_nocopy else {}
+                mount |= _access_to_directory(source, given, shared, is_read_only=mount.get("read_only", False))
+            elif is_nocopy:
+                notes.ignore(f"{path}.volume.nocopy", "a new volume gets the files that the image has in its place")
             yield mount
         case "tmpfs":
             details = notes.keys(wanted.get("tmpfs"), f"{path}.tmpfs", ("size", "mode"))
@@ -141,6 +146,27 @@ def _mount(volume: object, path: str, notes: Notes, shared: Shared) -> Iterator[
         case other:
             hint = "use volume, bind or tmpfs"
             raise InvalidCall(f"{path}.type", f"a mount of type {str(other)[:40]} is not supported", hint)
+
+
+def _access_to_directory(name: str, given: Any, shared: Shared, *, is_read_only: bool) -> dict[str, Any]:
+    """Read the SELinux label of a volume with `o: bind` from its `given` mount, and `ro` from its definition."""
+    volume, bind = shared.definition("volumes", name), given.get("bind")
+    label = bind.get("selinux") if isinstance(bind, Mapping) else None
+    options = [label] if label in SELINUX_LABELS else []
+    found: dict[str, Any] = {}
+    modes = [option for option in _mount_options(volume, f"$.volumes.{name}") if option in ("ro", "rw")]
+    if modes[-1:] == ["ro"] and not is_read_only:
+        # A directory only has backups as the data of a service, which it is not with `read_only`.
+        if _asks_for_backups(volume) or _asks_for_backups(given):
+            options.insert(0, "ro")
+        else:
+            found["read_only"] = True
+    return found | ({"options": ",".join(options)} if options else {})
+
+
+def _asks_for_backups(given: Mapping[str, Any]) -> bool:
+    ours = given.get(OURS)
+    return isinstance(ours, Mapping) and bool(ours.get("backup"))
 
 
 def _with_own_settings(mount: dict[str, Any], given: Any, path: str, notes: Notes, shared: Shared) -> dict[str, Any]:
@@ -182,28 +208,28 @@ def _short_volume(volume: str, path: str, notes: Notes) -> dict[str, Any]:
         "source": source,
         "target": target,
         "read_only": "ro" in options,
-    } | ({"bind": _short_bind(options)} if is_path else {"volume": {"nocopy": "nocopy" in options}})
-
-
-def _short_bind(options: list[str]) -> dict[str, str]:
-    """Convert options such as `rslave` and `z` to the long form."""
-    return {
-        "selinux" if option in ("z", "Z") else "propagation": option for option in options if option in BIND_OPTIONS
+        "bind": name_bind_options(options),
+        "volume": {"nocopy": "nocopy" in options},
     }
 
 
-def _bind_options(given: object, path: str, notes: Notes) -> dict[str, str]:
-    """Read the propagation of mounts below the directory, and its SELinux label."""
+def name_bind_options(options: list[str]) -> dict[str, str]:
+    """Convert options such as `rslave` and `z` to the long form."""
+    known = [option for option in options if option in BIND_OPTIONS]
+    return {"selinux" if option in SELINUX_LABELS else "propagation": option for option in known}
+
+
+def _bind_options(given: object, path: str, notes: Notes) -> dict[str, Any]:
+    """Read whether the directory must exist, the propagation of mounts below it, and its SELinux label."""
     ignored = {"recursive": "mounts below the directory are included"}
     wanted = notes.keys(given, path, ("propagation", "selinux", "create_host_path"), ignored)
-    if is_off(wanted.pop("create_host_path", None)):
-        notes.ignore(f"{path}.create_host_path", "a missing directory is created")
+    found: dict[str, Any] = {"must_exist": True} if is_off(wanted.pop("create_host_path", None)) else {}
     options = [option for option in wanted.values() if option]
     for key, option in wanted.items():
         if option and option not in BIND_OPTIONS:
             hint = f"use one of {', '.join(BIND_OPTIONS)}"
             raise InvalidCall(f"{path}.{key}", f"unknown option {str(option)[:40]}", hint)
-    return {"options": ",".join(options)} if options else {}
+    return found | ({"options": ",".join(options)} if options else {})
 
 
 def _host_path(source: str, path: str) -> str:
@@ -217,21 +243,30 @@ def _host_path(source: str, path: str) -> str:
 
 def _directory_of(volume: Mapping[str, Any], path: str) -> str:
     """Return the directory of the host that a named volume actually mounts. Empty if there is none."""
-    options = pairs(volume.get("driver_opts") or {}, f"{path}.driver_opts", "type=nfs")
-    if {"bind", "rbind"}.isdisjoint(options.get("o", "").split(",")):
+    if {"bind", "rbind"}.isdisjoint(_mount_options(volume, path)):
         return ""
-    return _host_path(options.get("device", ""), f"{path}.driver_opts")
+    return _host_path(_driver_options(volume, path).get("device", ""), f"{path}.driver_opts")
+
+
+def _driver_options(volume: Mapping[str, Any], path: str) -> dict[str, str]:
+    return pairs(volume.get("driver_opts") or {}, f"{path}.driver_opts", "type=nfs")
+
+
+def _mount_options(volume: Mapping[str, Any], path: str) -> list[str]:
+    """List the options in the `o` of a volume."""
+    return _driver_options(volume, path).get("o", "").split(",")
 
 
 def _named_volume(name: str, shared: Shared, notes: Notes) -> dict[str, Any]:
     given = shared.definition("volumes", name)
     path = f"$.volumes.{name}"
-    wanted = notes.keys(given, path, _VOLUME, {"labels": "volumes have no labels here"})
-    options = wanted.get("driver_opts") or {}
-    options = pairs(options, f"{path}.driver_opts", "type=nfs")
+    wanted = notes.keys(given, path, _VOLUME, _NO_LABELS)
+    options = _driver_options(wanted, path)
     ours = _flags(given, path, notes)
     if directory := _directory_of(wanted, path):
-        return {"type": "bind", "source": directory} | ours
+        if others := [option for option in _mount_options(wanted, path) if option not in _BOUND_OPTIONS]:
+            notes.ignore(f"{path}.driver_opts.o", f"a directory is mounted without {', '.join(others)[:100]}")
+        return {"type": "bind", "source": directory, "must_exist": True, "as_volume": True} | ours
     exact = shared.exact_name("volumes", name, wanted)
     if wanted.get("external"):
         return {"source": exact, "external": True} | ours

@@ -113,7 +113,7 @@ def _fill_volumes_once(step: Draft, service: Draft, *, is_first: bool) -> None:
     and the owner that its image has there. Compose creates the service's container before any step runs. For the same
     result, only the first step fills volumes, from the service's image. Otherwise, the next container would undo a
     `chown`."""
-    mounts = [mount for mount in service.get("volumes") or [] if mount.get("type", "volume") == "volume"]
+    mounts = [mount for mount in service.get("volumes") or [] if _is_filled(mount)]
     shared = [(mount.get("source"), mount["target"]) for mount in mounts if not mount.get("anywhere")]
     if not shared or not service.get("image"):
         return
@@ -126,6 +126,13 @@ def _fill_volumes_once(step: Draft, service: Draft, *, is_first: bool) -> None:
             mount | {"nocopy": True} if (mount.get("source"), mount["target"]) in shared else mount
             for mount in draft.fields["volumes"]
         ]
+
+
+def _is_filled(mount: Mapping[str, Any]) -> bool:
+    """Check whether a mount gets the files of the image while it is empty."""
+    if mount.get("as_volume"):
+        return not mount.get("nocopy")
+    return bool(mount.get("type", "volume") == "volume")
 
 
 def _wait_for(draft: Draft, step: Draft) -> None:

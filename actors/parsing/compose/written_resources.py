@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -12,6 +13,7 @@ from ...state.specs.containers import Mount, MountedFile, Network
 from ...state.specs.credentials import HIDDEN
 from ...state.specs.service import ServiceSpec
 from .extensions import OURS
+from .mounts import name_bind_options
 from .values import FILE_DIRECTORIES
 
 
@@ -43,11 +45,28 @@ class WrittenResources:
         if mount.type == "volume":
             self._declare("volumes", mount.source, mount, {})
         ours = _select(mount, "anywhere", "shared", "owner")
-        if ours or ":" in mount.source + mount.target:
+        if mount.as_volume:
+            return self._write_bound_volume(mount, ours)
+        if ours or mount.must_exist or ":" in mount.source + mount.target:
             long_form = {"type": mount.type} | _select(mount, "source", "target", "read_only")
+            if mount.must_exist:
+                long_form["bind"] = {"create_host_path": False} | name_bind_options(mount.options.split(","))
             return long_form | {OURS: ours} if ours else long_form
         options = ",".join(filter(None, ("ro" if mount.read_only else "", mount.options)))
         return ":".join(filter(None, (mount.source, mount.target, options)))
+
+    def _write_bound_volume(self, mount: Mount, ours: Mapping[str, Any]) -> str:
+        """Declare a volume with `o: bind`, and return its mount. Specs do not store its name, so that is derived from
+        the directory."""
+        definition: dict[str, Any] = {"driver_opts": {"type": "none", "o": "bind", "device": mount.source}}
+        if ours:
+            definition[OURS] = ours
+        declared = self.top.setdefault("volumes", {})
+        name = "-".join(("bound", *re.findall(r"[A-Za-z0-9_]+", mount.source)))
+        while declared.setdefault(name, definition) != definition:
+            name = f"{name}-{len(declared)}"
+        options = ("ro" if mount.read_only else "", mount.options, "nocopy" if mount.nocopy else "")
+        return ":".join(filter(None, (name, mount.target, ",".join(filter(None, options)))))
 
     def _write_networks(self, networks: Mapping[str, Network]) -> list[str] | dict[str, Any]:
         joined = {}

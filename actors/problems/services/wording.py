@@ -18,6 +18,7 @@ from ...causes.kinds import (
     NotAllowed,
     NotStarted,
     OtherWriter,
+    PathMissing,
     PausedByRequest,
     Quote,
     ReplicasFailed,
@@ -236,6 +237,7 @@ def _placement(service: ServiceFacts) -> Found:
 _SAME_EVERYWHERE = (
     " For a network drive, set anywhere: true in x-raftyard of the mount; for settings, mount it read-only."
 )
+_MOUNT_ITS_DISK = "If its disk is not mounted, mount it, and the service starts by itself. "
 
 
 def _data(service: ServiceFacts) -> Found:
@@ -256,6 +258,7 @@ def _data(service: ServiceFacts) -> Found:
         others=name_nodes(data.others),
         more=_SAME_EVERYWHERE if is_directory(data.volume) else "",
         node=other or "NODE",
+        disk=_MOUNT_ITS_DISK if is_directory(data.volume) else "",
         elsewhere=name_nodes(data.others) or "another node",
         reason=_waits_for_node(data, other or "NODE") if kind == "volume-away" else data.reason,
     )
@@ -266,6 +269,13 @@ def _vanished(service: ServiceFacts) -> Found:
     if not isinstance(notice, VolumeVanished):
         return None
     return problem("volume-vanished", service=service.name, volume=notice.volume, node=notice.node)
+
+
+def _missing_path(service: ServiceFacts) -> Found:
+    notice = service.notice
+    if not isinstance(notice, PathMissing):
+        return None
+    return problem("path-missing", service=service.name, path=notice.path, node=notice.node)
 
 
 def _other_writer(service: ServiceFacts) -> Found:
@@ -368,6 +378,7 @@ def _image(service: ServiceFacts) -> Found:
 
 FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
     _vanished,
+    _missing_path,
     _habit,
     _other_writer,
     _second_database,

@@ -50,6 +50,7 @@ from ..listing import Listing
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
 from ..volumes.engine_volumes import EngineVolumes
+from ..volumes.required_paths import check_paths_exist
 from ..volumes.second_writers import SecondWriters
 from ..volumes.vanished import check_volumes_exist
 from ..volumes.writer_checks import WriterChecks
@@ -536,6 +537,8 @@ class Engine(Actor):
             partial(self._habits.check_start, wanted, kept),
             # With copies, this host is the source, and no failover can have happened.
             partial(self._pools.check_start, wanted),
+            # The disks with its directories are mounted.
+            partial(check_paths_exist, self.calls, wanted),
             # Nobody has deleted its volumes, which the engine would create again, empty.
             partial(check_volumes_exist, self.calls, wanted),
             # There is no second writer. This is last, because a replica that passes counts as a writer from then on.

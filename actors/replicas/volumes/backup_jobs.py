@@ -15,6 +15,7 @@ from ...state.specs.backups import VolumeBackup
 from ...state.values.volume_backups import CANCELLED, BackupJobKind, Snapshot
 from ..engine_messages import CallResult
 from ..runtime_calls import Lane, RuntimeCalls
+from .required_paths import check_destination
 from .storage import EngineStorage
 
 JobKey = tuple[str, int, str]
@@ -114,7 +115,16 @@ class BackupJobs:
                 problem = "the engine does not answer" if names is None else "it has no data yet"
                 ended(_status(job, problem, has_ended=names is not None and job.kind == "backup"))
 
-        if job.kind == "backup" or (job.kind == "restore" and job.needs_volume):
+        def run_if_present(problem: str) -> None:
+            if not problem:
+                run()
+                return
+            # A restore that has begun must be completed, so only the step before it fails.
+            ended(_status(job, problem, has_ended=job.kind == "find" or job.is_cancelled))
+
+        if job.must_exist:
+            check_destination(self._calls, job.volume, run_if_present)
+        elif job.kind == "backup" or (job.kind == "restore" and job.needs_volume):
             self._storage.find_now(cluster, job.volume, found)  # Mounting it would create it.
         else:
             run()

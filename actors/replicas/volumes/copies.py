@@ -63,14 +63,13 @@ class VolumeCopies:
             if self._context.is_alive(sender):
                 self._context.stop(sender)
 
-    def receive(self, request: ReceiveVolume, *, is_used: bool) -> None:
-        """Accept a volume that another engine sends, from this host or another one, unless a replica uses it. That can
-        happen because a host that was cut off may still be sending when replicas already run with the copy."""
+    def receive(self, request: ReceiveVolume, problem: str) -> None:
+        """Accept a volume that another engine sends, from this host or another one, or refuse it with a `problem`."""
         context = self._context
-        if is_used:
+        if problem:
             if context.is_alive(request.receiver):
                 context.stop(request.receiver)
-            refusal = ChunksTaken(session=request.session, taken=0, rounds=0, problem="a replica uses its copy already")
+            refusal = ChunksTaken(session=request.session, taken=0, rounds=0, problem=problem)
             context.send(request.reply_to, refusal)
             return
         if not context.is_alive(request.receiver):

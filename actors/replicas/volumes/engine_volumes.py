@@ -56,7 +56,7 @@ class EngineVolumes:
         self._copies = VolumeCopies(kind, runtime, context)
         self._backups = BackupJobs(calls, self.storage)
         self._expected = ExpectedVolumes(context, table, calls, refresh, report, self.storage)
-        self.jobs = VolumeJobs(self.storage, self._copies, self._backups, now_ns, table, report)
+        self.jobs = VolumeJobs(calls, self.storage, self._copies, self._backups, now_ns, table, report)
 
     def receive(self, message: object) -> bool:
         """Handle a message about volumes. Returns False for all others."""

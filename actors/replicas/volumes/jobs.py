@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 
 import msgspec
 
@@ -15,9 +16,11 @@ from ...state.specs.volumes import Owner, is_anonymous, of_slot, volumes_of
 from ...units import ns_from_s
 from ..engine_messages import CallResult, RunReplicas
 from ..replica_table import ReplicaTable
+from ..runtime_calls import RuntimeCalls
 from .backup_jobs import BackupJobs, JobKey
 from .copies import VolumeCopies
 from .receiver import copy_mark
+from .required_paths import check_destination
 from .sender import CopyStatus
 from .storage import EngineStorage
 
@@ -52,6 +55,7 @@ class VolumeJobs:
 
     def __init__(
         self,
+        calls: RuntimeCalls,
         storage: EngineStorage,
         copies: VolumeCopies,
         backups: BackupJobs,
@@ -59,6 +63,7 @@ class VolumeJobs:
         table: ReplicaTable,
         changed: Callable[[], None],
     ) -> None:
+        self._calls = calls
         self._storage = storage
         self._copies = copies
         self._now_ns = now_ns
@@ -206,7 +211,17 @@ class VolumeJobs:
             work = self._work.get((request.cluster, request.job, request.name))
             if work is None or work.job.kind != "receive" or request.volume != request.name:
                 return
-        self._copies.receive(request, is_used=self._is_wanted(request.cluster, request.volume))
+            if work.job.must_exist:
+                check_destination(self._calls, request.name, partial(self._accept, request))
+                return
+        self._accept(request)
+
+    def _accept(self, request: ReceiveVolume, problem: str = "") -> None:
+        """Accept a volume, unless there is a problem or a replica uses it. That can happen because a host that was cut
+        off may still be sending when replicas already run with the copy."""
+        if self._is_wanted(request.cluster, request.volume):
+            problem = "a replica uses its copy already"
+        self._copies.receive(request, problem)
 
     def _is_wanted(self, cluster: str, volume: str) -> bool:
         """Whether a replica uses the volume, or will create it."""

@@ -9,7 +9,16 @@ from typing import Any
 
 import msgspec
 
-from ...state.specs.containers import JSON_FILE, Healthcheck, Logging, security_option
+from ...state.specs.containers import (
+    BIND_OPTIONS,
+    JSON_FILE,
+    PROPAGATIONS,
+    SELINUX_LABELS,
+    Healthcheck,
+    Logging,
+    Mount,
+    security_option,
+)
 from ...state.specs.service import HostPort, ServiceSpec
 from ..interface import DesiredReplica
 from ..resource_names import volume_name
@@ -261,18 +270,34 @@ def _mounts(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, Any]:
         if mount.type == "tmpfs":
             if mount.target not in filled:
                 tmpfs[mount.target] = _join_options(f"size={mount.size_mib}m" if mount.size_mib else "", mount.options)
-        elif mount.type == "bind" and ":" not in mount.source + mount.target:
-            # Unlike a mount, a bind creates a missing directory, as in Compose.
-            flags = _join_options("ro" if mount.read_only else "", mount.options)
+        elif mount.type == "bind" and _fits_in_binds(mount, facts):
+            flags = _join_options("ro" if mount.denies_writes else "", *_select_options(mount, BIND_OPTIONS))
             binds.append(f"{mount.source}:{mount.target}" + (f":{flags}" if flags else ""))
+        elif mount.type == "bind":
+            entry = {"Type": "bind", "Source": mount.source, "Target": mount.target, "ReadOnly": mount.denies_writes}
+            for propagation in _select_options(mount, PROPAGATIONS):
+                entry["BindOptions"] = {"Propagation": propagation}
+            mounts.append(entry)
         else:
-            source = volume_name(wanted, mount) if mount.type == "volume" and mount.source else mount.source
+            source = volume_name(wanted, mount) if mount.source else ""
             is_filled = mount.nocopy and not facts.is_podman  # Podman only fills a volume once anyway.
             mounts.append(
                 {"Type": mount.type, "Source": source, "Target": mount.target, "ReadOnly": mount.read_only}
                 | ({"VolumeOptions": {"NoCopy": True}} if mount.owner or is_filled else {})
             )
     return {"Tmpfs": tmpfs, "Binds": binds, "Mounts": mounts}
+
+
+def _fits_in_binds(mount: Mount, facts: EngineFacts) -> bool:
+    """Decide whether a directory goes into `Binds`, which creates it if it is missing. In `Mounts`, Docker refuses
+    that, even for a user's `docker start`, but takes no SELinux label. Podman creates it either way."""
+    if ":" in mount.source + mount.target:
+        return False
+    return not mount.must_exist or facts.is_podman or bool(_select_options(mount, SELINUX_LABELS))
+
+
+def _select_options(mount: Mount, kind: tuple[str, ...]) -> list[str]:
+    return [option for option in mount.options.split(",") if option in kind]
 
 
 def _join_options(*options: str) -> str:

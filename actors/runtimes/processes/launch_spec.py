@@ -81,7 +81,7 @@ def refuse_what_needs_a_container(spec: ServiceSpec) -> None:
     unmet = [name for name, default in _CONTAINERS_ONLY.items() if getattr(spec, name) != default]
     unmet += ["network_mode: none"] if spec.network_mode == "none" else []
     unmet += [f"a tmpfs at {mount.target}" for mount in spec.volumes if mount.type == "tmpfs"]
-    unmet += [f"read-only {mount.target}" for mount in spec.volumes if mount.read_only]
+    unmet += [f"read-only {mount.target}" for mount in spec.volumes if mount.denies_writes]
     unmet += [f"the volume driver of {mount.source}" for mount in spec.volumes if mount.driver_opts]
     if unmet:
         raise EngineRefused(f"a process cannot have {', '.join(unmet)}: remove that, or run it as a container")

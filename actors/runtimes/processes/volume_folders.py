@@ -247,6 +247,10 @@ class VolumeFolders:
         """See `RuntimeVolumes.directory`."""
         return directory_state(path)
 
+    def find_missing(self, paths: tuple[str, ...]) -> tuple[str, ...]:
+        """See `RuntimeVolumes.find_missing`."""
+        return tuple([path for path in paths if not os.path.exists(path)])
+
     def of_slot(self, cluster: str, service: str, slot: int) -> tuple[str, ...]:
         """List the names of the anonymous volumes of a slot. Raises EngineRefused rather than omit one."""
         files = self._folder.glob(f"{SLOTS}/{slot_prefix(service, str(slot))}*/slot.json")

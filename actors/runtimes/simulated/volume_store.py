@@ -60,6 +60,8 @@ class SimulatedVolumes:
         """Where backups find no files in anonymous volumes."""
         self.named: dict[str, SimulatedVolume] = {}
         """The named volumes, and directories by their paths. The engine adds what replicas have written to them."""
+        self.unmounted: tuple[str, ...] = ()
+        """The directories whose disks are not mounted. All other paths exist."""
         self.repositories = SimulatedRepositories()
         """Several engines can share these repositories."""
         self.local_repositories: SimulatedRepositories | None = None
@@ -165,13 +167,17 @@ class SimulatedVolumes:
         return self._fingerprint(path)
 
     def _fingerprint(self, path: str) -> str:
-        written = self.named[path].written_ns if path in self.named else {}
+        written = self.named[path].written_ns if path in self.named and path not in self.unmounted else {}
         return sha256(repr(written).encode()).hexdigest()[:16] if written else ""
 
     def directory(self, path: str) -> Steps[DirectoryState | None]:
         yield Step(kind="list")
         # Replicas never empty a directory, so an empty one is as good as none.
         return DirectoryState(identity="1") if self._fingerprint(path) else None
+
+    def find_missing(self, paths: tuple[str, ...]) -> Steps[tuple[str, ...]]:
+        yield Step(kind="list")
+        return tuple([path for path in paths if path in self.unmounted])
 
     def of_slot(self, cluster: str, service: str, slot: int) -> Steps[tuple[str, ...]]:
         yield from ()

@@ -9,7 +9,9 @@ from msgspec.structs import replace
 
 from ..rules import Rules
 from ..specs.backups import keep_backup_additions
+from ..specs.containers import Mount
 from ..specs.directories import normalized
+from ..specs.preparation import select_required, without_preparation
 from ..specs.redaction import unknown_secret, with_credentials_of, with_secrets_of
 from ..specs.service import ServiceSpec, in_notation_of, in_order_of, is_same_template, is_temporary
 from ..tables.services import Service
@@ -27,6 +29,7 @@ def check_deployment(deployed: Sequence[Service], wanted: Specs, rules: int) -> 
     after = {name: _as_stored(spec, before.get(name), rules) for name, spec in wanted.items()}
     if rules >= Rules.BACKUPS_ARE_USABLE:
         before = _with_backup_additions(before, after)
+    before = {name: _with_stricter_mounts(spec, after.get(name, spec)) for name, spec in before.items()}
     old, new = _parts(before), _parts(after)
     for key, (name, part) in new.items():
         if key not in old:
@@ -54,6 +57,28 @@ def _with_backup_additions(before: Specs, after: Specs) -> Specs:
     if not wanted:
         return before
     return {name: replace(spec, backups=keep_backup_additions(spec.backups, wanted)) for name, spec in before.items()}
+
+
+def _with_stricter_mounts(spec: ServiceSpec, wanted: ServiceSpec) -> ServiceSpec:
+    """Give a deployed spec the mounts that the deployment only makes stricter, so that they do not count as changes.
+    Any deployment may require that a directory exists, and make a volume with `o: bind` read-only."""
+    required = {mount.target: mount for mount in select_required(wanted.volumes)}
+    if not required:
+        return spec
+    mounts = []
+    for mount in spec.volumes:
+        new = required.get(mount.target)
+        mounts.append(new if new is not None and _gains_no_access(mount, new) else mount)
+    return replace(spec, volumes=tuple(mounts))
+
+
+def _gains_no_access(old: Mount, new: Mount) -> bool:
+    if old.denies_writes and old.options != new.options:
+        return False  # An SELinux label would change files that the stack may only read.
+    old, plain = without_preparation(old), without_preparation(new)
+    if plain == old:
+        return True
+    return new.as_volume and plain in (replace(old, read_only=True), replace(old, options="ro"))
 
 
 def check_new_image(deployed: Specs, name: str) -> None:

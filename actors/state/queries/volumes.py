@@ -8,6 +8,8 @@ from ..copies.survey import Survey, survey_pool
 from ..services.removals import KEPT_MS
 from ..specs.backups import RedisServer
 from ..specs.databases.backups import find_redis_to_save
+from ..specs.directories import is_directory, normalized
+from ..specs.preparation import select_required
 from ..specs.service import wanted_runtime
 from ..specs.volumes import SLOT, is_among, is_anonymous, of_slot, slot_with
 from ..tables.cluster_tables import ClusterTables
@@ -129,6 +131,13 @@ class VolumeQueries:
         """The runtime of the replicas that mount a volume. Empty if no service does."""
         services = self._tables.services
         return next((wanted_runtime(service.spec) for service in services if is_among(volume, service.volumes)), "")
+
+    def must_exist(self, volume: str) -> bool:
+        """Check whether a volume is a directory that must not be created, because a service requires it."""
+        if not is_directory(volume):
+            return False
+        mounts = [mount for service in self._tables.services for mount in select_required(service.spec.volumes)]
+        return is_among(volume, tuple([normalized(mount.source) for mount in mounts]))
 
     def drained(self) -> Iterator[tuple[str, str] | None]:
         """Yield each volume that has to leave a draining node together with its destination, or None for a volume that

@@ -6,7 +6,7 @@ extend the result in `plans.py` or `choice.py`.
 
 from __future__ import annotations
 
-from ..specs.service import ServiceSpec, in_notation_of, in_order_of
+from ..specs.service import ServiceSpec, in_notation_of, in_order_of, prepared_like
 
 MAX_VARIABLES = 20
 """If more environment variables than this differ, they count as a single change, `env`."""
@@ -21,6 +21,7 @@ def list_differences(before: ServiceSpec, after: ServiceSpec, images: tuple[str,
     if before == after:
         return ("image",) if has_other_image else ()
     after = in_notation_of(in_order_of(after, before), before)
+    after = prepared_like(after, before.volumes)
     fields = []
     if has_other_image or before.image != after.image:
         fields.append("image")

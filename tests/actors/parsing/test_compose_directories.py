@@ -8,7 +8,7 @@ import pytest
 
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.errors import InvalidCall
-from raftyard.actors.state.specs.service import ServiceSpec
+from raftyard.actors.state.specs.service import ServiceSpec, prepared_like
 from raftyard.actors.state.specs.volumes import Owner, volumes_of
 
 BACKUP = {"to": "/backups", "password": "secret"}
@@ -58,7 +58,7 @@ def test_a_directory_can_be_anywhere() -> None:
 def test_a_directory_has_its_backups_in_the_mount_or_in_its_named_volume() -> None:
     spec = spec_of(long_form(backup=BACKUP, on_loss="restore"))
     assert [(one.volume, one.to, one.restore_after_s) for one in spec.backups] == [("/srv/db", "/backups", 600)]
-    assert spec_of("data:/data", top=bound(backup=BACKUP, on_loss="restore")) == spec
+    assert prepared_like(spec_of("data:/data", top=bound(backup=BACKUP, on_loss="restore")), spec.volumes) == spec
 
 
 def test_a_directory_has_one_setting_for_backups() -> None:

@@ -82,9 +82,9 @@ def test_containers_and_services_keep_all_labels():
         ({"volumes": ["data:/a:nocopy"]}, {}, "nocopy"),
         ({"volumes": ["data:/a:U"]}, {}, "volumes[0]"),
         (
-            {"volumes": [{"type": "bind", "source": "/b", "target": "/b", "bind": {"create_host_path": False}}]},
-            {},
-            "create_host_path",
+            {"volumes": ["data:/a"]},
+            {"volumes": {"data": {"driver_opts": {"type": "none", "o": "bind,noexec", "device": "/b"}}}},
+            "driver_opts.o",
         ),
         ({"volumes": ["data:/a"]}, {"volumes": {"data": {"labels": {"backup": "yes"}}}}, "data.labels"),
         ({"networks": {"back": {"gw_priority": 1}}}, {}, "gw_priority"),

@@ -5,21 +5,25 @@ from __future__ import annotations
 import io
 import tarfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from threading import Lock
 from typing import Any
 
 from msgspec.structs import replace
 
-from ....state.specs.containers import VolumeOwner
+from ....state.specs.containers import Mount, VolumeOwner
 from ....state.specs.service import ServiceSpec
 from ...interface import DesiredReplica, EngineRefused
 from ...resource_names import volume_name
 from ..client.api import EngineApi, EngineFailure
 from ..container_files import files_inside_mounts, tar_of_files
 from ..helper_containers import HelperContainers, machine_program
+from ..request_body import image_of
+from .host_paths import HostPaths
 
 _LABEL = "raftyard.preparation"
 _FILES = "/.raftyard-files"
+_NO_PROGRAM = "/.raftyard-no-program"
 
 
 class VolumePreparation:
@@ -29,6 +33,9 @@ class VolumePreparation:
     def __init__(self, api: EngineApi, home: str) -> None:
         self._api = api
         self._helpers = HelperContainers(api, _LABEL, home)
+        self._paths = HostPaths(api, home)
+        self._filling = Lock()
+        """Keeps a replica from starting with a directory that is still being filled for another one."""
 
     def set_owner(self, volume: str, owner: VolumeOwner) -> None:
         """Give a new volume its owner and mode."""
@@ -64,6 +71,37 @@ class VolumePreparation:
         except EngineFailure as failure:
             if failure.status != 404:  # A missing image is reported by the service that runs it.
                 raise
+
+    def fill_directories(self, replica: DesiredReplica) -> None:
+        """Give the empty directories that stand for volumes the files and the owner that the image has there. A
+        directory that is mounted read-only stays empty, because the stack may have no permission to write to it."""
+        for mount in replica.spec.volumes:
+            image = replica.spec.engine_options.volume_image if mount.nocopy else image_of(replica)
+            if not (mount.as_volume and image) or mount.denies_writes:
+                continue
+            try:
+                with self._filling:
+                    if self._paths.is_empty_directory(mount.source):
+                        self._fill_directory(mount, image, replica.spec.user)
+            except EngineFailure as failure:
+                if failure.status != 404:  # A missing image is reported by the service that runs it.
+                    raise
+
+    def _fill_directory(self, mount: Mount, image: str, user: str) -> None:
+        """Let the engine fill a directory, through a temporary volume with `o: bind`. Removing such a volume leaves the
+        directory as it is."""
+        with self._api.client() as client:
+            volume = client.create_volume(driver_opts={"type": "none", "o": "bind", "device": mount.source})["Name"]
+        host = {"Mounts": [{"Type": "volume", "Source": volume, "Target": mount.target}], "NetworkMode": "none"}
+        try:
+            with self._helper({"Image": image, "Entrypoint": [_NO_PROGRAM], "User": user, "HostConfig": host}) as id:
+                if self._api.is_podman:
+                    # Podman only fills a volume during a start, which then fails for lack of a program.
+                    with suppress(EngineFailure), self._api.client() as client:
+                        client.start(id)
+        finally:
+            with suppress(EngineFailure), self._api.client() as client:
+                client.remove_volume(volume)
 
     @contextmanager
     def mounting_files(self, spec: ServiceSpec, body: dict[str, Any]) -> Iterator[dict[str, Any]]:

@@ -13,7 +13,7 @@ from ....state.specs.directories import is_directory
 from ....state.specs.service import ServiceSpec
 from ....state.values.volume_backups import Snapshot
 from ...host_directories import check_directory, directory_state
-from ...interface import BackupTask, DataMount, DirectoryState, NamedVolume, SlotData, VolumeWriter
+from ...interface import BackupTask, DataMount, DirectoryState, EngineRefused, NamedVolume, SlotData, VolumeWriter
 from ...mirror_program import MirrorProgram
 from ...volume_writers import check_no_writer
 from ..client.api import EngineApi, refusing
@@ -24,6 +24,7 @@ from .anonymous import SlotVolumes
 from .backups import VolumeBackups
 from .copies import VolumePrograms, check_is_own_data
 from .directories import HostDirectories
+from .host_paths import HostPaths
 from .named import named_volumes
 from .writers import container_writers
 
@@ -48,6 +49,7 @@ class ContainerVolumes:
         self._permitted = permitted
         self._programs = VolumePrograms(api, home, folder / "copies")
         self._directories = HostDirectories(api, home, folder / "journals")
+        self._paths = HostPaths(api, home)
         self.slots = SlotVolumes(api, home)
         self.backups = VolumeBackups(api, home, folder, self._make_room)
 
@@ -116,7 +118,7 @@ class ContainerVolumes:
                 if not is_directory(name):
                     if self._programs.was_received(name, mark):
                         self.remove(name)
-                elif journal := self._directories.journals.find(name, mark):
+                elif (journal := self._directories.journals.find(name, mark)) and not self.find_missing((name,)):
                     self._programs.clear()
                     self._directories.discard(self._directory(name, may_be_missing=True), journal)
 
@@ -127,7 +129,15 @@ class ContainerVolumes:
         """The path without symbolic links, if containers may mount it. Raises EngineRefused."""
         [mount] = self._permitted(ServiceSpec(volumes=(Mount(type="bind", source=path, target="/data"),))).volumes
         check_directory(mount.source, may_be_missing=may_be_missing)
+        if not may_be_missing and self.find_missing((mount.source,)):  # Only root may be able to tell.
+            raise EngineRefused(f"the directory {mount.source} does not exist", is_gone=True)
         return mount.source
+
+    def find_missing(self, paths: tuple[str, ...]) -> tuple[str, ...]:
+        if self._api.is_remote:
+            return ()  # Its containers cannot mount paths at all, which their creation reports.
+        with refusing(self._api):
+            return tuple([path for path in paths if not self._paths.exists(path)])
 
     def directory(self, path: str) -> DirectoryState | None:
         return directory_state(path)
