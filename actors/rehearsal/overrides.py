@@ -31,7 +31,7 @@ def find_entry(project: Project, service: str, mount: Mount) -> str | Document |
 def mount_read_only(project: Project, service: str, mount: Mount) -> Document:
     """Return the change that adds `:ro` to a directory or file of the project."""
     source, target = _write_source(project, mount), _escape(mount.target)
-    if ":" in source + target:
+    if mount.must_exist or ":" in source + target:
         return change_service(project, service, {"volumes": [_write_bind(project, mount) | {"read_only": True}]})
     options = ",".join(filter(None, ("ro", mount.options)))
     return change_service(project, service, {"volumes": [f"{source}:{target}:{options}"]})

@@ -217,8 +217,6 @@ class Mount(TypedDict, total=False):
     shared: bool
     owner: VolumeOwner | None
     nocopy: bool
-    must_exist: bool
-    as_volume: bool
 
 
 class VolumeOwner(TypedDict, total=False):

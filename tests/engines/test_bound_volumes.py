@@ -38,9 +38,9 @@ def run(containers: DockerRuntime, task: int, script: str, *mounts: Mount) -> li
     return output(containers, containers.create(replica))
 
 
-def bound(folder: Path, target: str, **settings) -> Mount:
+def bound(folder: Path, target: str, options: str = "volume", **settings) -> Mount:
     folder.mkdir(exist_ok=True)
-    return Mount(type="bind", source=str(folder), target=target, must_exist=True, as_volume=True, **settings)
+    return Mount(type="bind", source=str(folder), target=target, options=options, **settings)
 
 
 def test_only_an_empty_and_writable_directory_gets_the_files_of_the_image(containers: DockerRuntime, disk: Path):
@@ -58,7 +58,7 @@ def test_only_an_empty_and_writable_directory_gets_the_files_of_the_image(contai
 
 
 def test_a_read_only_volume_cannot_be_written(containers: DockerRuntime, disk: Path):
-    mounts = bound(disk / "a", "/a", read_only=True), bound(disk / "b", "/b", options="ro")
+    mounts = bound(disk / "a", "/a", read_only=True), bound(disk / "b", "/b", "volume,ro")
     script = "for place in /a /b; do touch $place/file 2>/dev/null || echo refused; done"
 
     assert run(containers, 1, script, *mounts) == ["refused", "refused"]

@@ -114,6 +114,13 @@ def test_only_paths_that_are_written_as_relative_ones_are_replaced(
     )
 
 
+def test_a_missing_path_that_must_exist_does_not_become_a_new_volume(shop: Shop) -> None:
+    mount = {"type": "bind", "source": "./disk/db", "target": "/data", "bind": {"create_host_path": False}}
+
+    with pytest.raises(WrongFile, match="disk/db does not exist, and create_host_path is false"):
+        shop.deploy(db={"volumes": [mount]})
+
+
 def test_the_names_of_volumes_never_change_and_differ_for_different_paths() -> None:
     paths = ("data", "data/db", "data.db", "data-db", "../data", ".")
 

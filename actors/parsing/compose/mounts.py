@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ...state.specs.containers import BIND_OPTIONS, SELINUX_LABELS
+from ...state.specs.containers import AS_VOLUME, BIND_OPTIONS, NO_CREATE, SELINUX_LABELS
 from ...state.specs.credentials import HIDDEN
 from ..errors import InvalidCall
 from ..expansion import SizeLimit
@@ -133,7 +133,7 @@ def _mount(volume: object, path: str, notes: Notes, shared: Shared) -> Iterator[
             if source:
                 mount = _with_own_settings(mount | _named_volume(source, shared, notes), given, path, notes, shared)
             is_nocopy = bool(details.get("nocopy")) and not is_off(details["nocopy"])
-            if mount.get("as_volume"):
+            if mount.get("type") == "bind":
                 mount |= {"nocopy": True} if is_nocopy else {}
                 mount |= _access_to_directory(source, given, shared, is_read_only=mount.get("read_only", False))
             elif is_nocopy:
@@ -152,16 +152,16 @@ def _access_to_directory(name: str, given: Any, shared: Shared, *, is_read_only:
     """Read the SELinux label of a volume with `o: bind` from its `given` mount, and `ro` from its definition."""
     volume, bind = shared.definition("volumes", name), given.get("bind")
     label = bind.get("selinux") if isinstance(bind, Mapping) else None
-    options = [label] if label in SELINUX_LABELS else []
+    options = [AS_VOLUME, label] if label in SELINUX_LABELS else [AS_VOLUME]
     found: dict[str, Any] = {}
     modes = [option for option in _mount_options(volume, f"$.volumes.{name}") if option in ("ro", "rw")]
     if modes[-1:] == ["ro"] and not is_read_only:
         # A directory only has backups as the data of a service, which it is not with `read_only`.
         if _asks_for_backups(volume) or _asks_for_backups(given):
-            options.insert(0, "ro")
+            options.append("ro")
         else:
             found["read_only"] = True
-    return found | ({"options": ",".join(options)} if options else {})
+    return found | {"options": ",".join(options)}
 
 
 def _asks_for_backups(given: Mapping[str, Any]) -> bool:
@@ -219,17 +219,19 @@ def name_bind_options(options: list[str]) -> dict[str, str]:
     return {"selinux" if option in SELINUX_LABELS else "propagation": option for option in known}
 
 
-def _bind_options(given: object, path: str, notes: Notes) -> dict[str, Any]:
+def _bind_options(given: object, path: str, notes: Notes) -> dict[str, str]:
     """Read whether the directory must exist, the propagation of mounts below it, and its SELinux label."""
     ignored = {"recursive": "mounts below the directory are included"}
     wanted = notes.keys(given, path, ("propagation", "selinux", "create_host_path"), ignored)
-    found: dict[str, Any] = {"must_exist": True} if is_off(wanted.pop("create_host_path", None)) else {}
+    must_exist = is_off(wanted.pop("create_host_path", None))
     options = [option for option in wanted.values() if option]
     for key, option in wanted.items():
         if option and option not in BIND_OPTIONS:
             hint = f"use one of {', '.join(BIND_OPTIONS)}"
             raise InvalidCall(f"{path}.{key}", f"unknown option {str(option)[:40]}", hint)
-    return found | ({"options": ",".join(options)} if options else {})
+    if must_exist:
+        options.append(NO_CREATE)
+    return {"options": ",".join(options)} if options else {}
 
 
 def _host_path(source: str, path: str) -> str:
@@ -266,7 +268,7 @@ def _named_volume(name: str, shared: Shared, notes: Notes) -> dict[str, Any]:
     if directory := _directory_of(wanted, path):
         if others := [option for option in _mount_options(wanted, path) if option not in _BOUND_OPTIONS]:
             notes.ignore(f"{path}.driver_opts.o", f"a directory is mounted without {', '.join(others)[:100]}")
-        return {"type": "bind", "source": directory, "must_exist": True, "as_volume": True} | ours
+        return {"type": "bind", "source": directory} | ours
     exact = shared.exact_name("volumes", name, wanted)
     if wanted.get("external"):
         return {"source": exact, "external": True} | ours

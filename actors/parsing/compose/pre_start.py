@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
+from ...state.specs.containers import AS_VOLUME
 from ...state.specs.placeholders import SLOT
 from ..errors import InvalidCall
 from .extensions import OURS
@@ -130,7 +131,7 @@ def _fill_volumes_once(step: Draft, service: Draft, *, is_first: bool) -> None:
 
 def _is_filled(mount: Mapping[str, Any]) -> bool:
     """Check whether a mount gets the files of the image while it is empty."""
-    if mount.get("as_volume"):
+    if mount.get("type") == "bind" and AS_VOLUME in mount.get("options", "").split(","):
         return not mount.get("nocopy")
     return bool(mount.get("type", "volume") == "volume")
 

@@ -65,7 +65,8 @@ class WrittenResources:
         name = "-".join(("bound", *re.findall(r"[A-Za-z0-9_]+", mount.source)))
         while declared.setdefault(name, definition) != definition:
             name = f"{name}-{len(declared)}"
-        options = ("ro" if mount.read_only else "", mount.options, "nocopy" if mount.nocopy else "")
+        labels = name_bind_options(mount.options.split(",")).values()
+        options = ("ro" if mount.denies_writes else "", *labels, "nocopy" if mount.nocopy else "")
         return ":".join(filter(None, (name, mount.target, ",".join(filter(None, options)))))
 
     def _write_networks(self, networks: Mapping[str, Network]) -> list[str] | dict[str, Any]:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
+from msgspec.structs import replace
+
 from ...messages import FindImage, ImageStatus, NodeAnswer, SendImage
 from ...messages.disks import DiskRepaired
 from ...messages.uploads import OpenUpload, SurveyImage, UploadPart
@@ -16,6 +18,7 @@ from ..engine_messages import CallResult, CheckLogin, KnownLogins, RunReplicas, 
 from ..listing import Listing
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
+from ..volumes.required_paths import UpcomingPaths
 from .fetcher import FetchStatus
 from .inventory import ImageInventory
 from .keeper import ImageKeeper
@@ -54,6 +57,7 @@ class EngineImages:
         self.newest = NewestImages(self.sources, calls, refresh)
         self._inventory = ImageInventory(context, table, calls, refresh, report, self.keeper)
         self._uploads = ImageUploads(context, runtime, calls, self.keeper)
+        self._paths = UpcomingPaths(table, calls, report)
 
     def receive(self, message: object) -> bool:
         """Handle a message about images. Returns False for all others."""
@@ -96,6 +100,7 @@ class EngineImages:
     def listed(self, listing: Listing) -> None:
         """Look for newer images, and pull the images of versions that may run here soon."""
         self.newest.ask()
+        self._paths.check_upcoming()
         if self.sources.copies.has_other_engines:
             self._inventory.examine_images()
         for replica in self._table.upcoming():
@@ -154,10 +159,16 @@ class EngineImages:
 
     def _status_of(self, replica: DesiredReplica) -> Iterator[ImageStatus]:
         """Yield the status of the image for a version that will run here soon: either it is on this machine, or there
-        is a problem. Yields nothing while the image is being pulled."""
+        is a problem. Yields nothing while the image is being pulled, or its required paths are being looked for."""
         image = self.keeper.image_here(replica)
         refusal = self.keeper.refusal(replica)
-        if image is not None:
+        missing = self._paths.find_missing(replica)
+        if missing is None:
+            return
+        if missing:
+            status = ImageStatus(service=replica.service, version=replica.version, attempt=replica.attempt)
+            yield replace(status, problem=f"{missing[0]} does not exist on {replica.node}", lacks_path=True)
+        elif image is not None:
             yield ImageStatus(service=replica.service, version=replica.version, image=image)
         elif replica.is_spare and not self._has_room():
             # No attempt has this number, so the problem cannot fail an update or a move that needs the image.

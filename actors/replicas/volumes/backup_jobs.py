@@ -119,8 +119,9 @@ class BackupJobs:
             if not problem:
                 run()
                 return
-            # A restore that has begun must be completed, so only the step before it fails.
-            ended(_status(job, problem, has_ended=job.kind == "find" or job.is_cancelled))
+            # If the data was there when the restore was requested, a part of it may have been replaced since.
+            must_finish = job.kind == "restore" and (job.needs_volume or control.is_replacing)
+            ended(_status(job, problem, has_ended=job.is_cancelled or not must_finish))
 
         if job.must_exist:
             check_destination(self._calls, job.volume, run_if_present)

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ..rules import Rules
 from ..specs.backups import keep_backup_additions
-from ..specs.containers import Mount
+from ..specs.containers import SELINUX_LABELS, Mount
 from ..specs.directories import normalized
 from ..specs.preparation import select_required, without_preparation
 from ..specs.redaction import unknown_secret, with_credentials_of, with_secrets_of
@@ -73,8 +73,9 @@ def _with_stricter_mounts(spec: ServiceSpec, wanted: ServiceSpec) -> ServiceSpec
 
 
 def _gains_no_access(old: Mount, new: Mount) -> bool:
-    if old.denies_writes and old.options != new.options:
-        return False  # An SELinux label would change files that the stack may only read.
+    new_options = set(new.options.split(",")).difference(old.options.split(","))
+    if old.denies_writes and not new_options.isdisjoint(SELINUX_LABELS):
+        return False  # A label would change files that the stack may only read.
     old, plain = without_preparation(old), without_preparation(new)
     if plain == old:
         return True

@@ -10,17 +10,16 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from .containers import SELINUX_LABELS, Mount
+from .containers import AS_VOLUME, NO_CREATE, SELINUX_LABELS, Mount
 
 
 def without_preparation(mount: Mount) -> Mount:
     """Reduce a mount to the settings that a running replica depends on."""
     if not mount.must_exist:
         return mount
-    if not mount.as_volume:
-        return replace(mount, must_exist=False)
-    options = [option for option in mount.options.split(",") if option not in SELINUX_LABELS]
-    return replace(mount, must_exist=False, as_volume=False, nocopy=False, options=",".join(options))
+    omitted = (AS_VOLUME, *SELINUX_LABELS) if mount.as_volume else (NO_CREATE,)
+    options = [option for option in mount.options.split(",") if option not in omitted]
+    return replace(mount, nocopy=False, options=",".join(options))
 
 
 def adopt_preparation(mounts: tuple[Mount, ...], models: Iterable[Mount]) -> tuple[Mount, ...]:

@@ -72,7 +72,7 @@ FIELDS = [
         "volumes",
         [{"target": "/a", "source": "shop_theirs_too", "external": True}],
     ),
-    ({"volumes": ["www:/a"]}, "volumes", [{"target": "/a", "type": "bind", "source": "/srv/www"}]),
+    ({"volumes": ["www:/a"]}, "volumes", [{"target": "/a", "type": "bind", "source": "/srv/www", "options": "volume"}]),
     (
         {"volumes": ["/etc/a:/a:ro,z"]},
         "volumes",

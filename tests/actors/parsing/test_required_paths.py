@@ -35,16 +35,16 @@ def long_form(create_host_path: Any = False, **options: str) -> dict[str, Any]:
     return {"type": "bind", "source": "/srv/db", "target": "/data", "bind": bind}
 
 
-VOLUME = {"must_exist": True, "as_volume": True}
+VOLUME = {"options": "volume"}
 FORMS = [
-    (long_form(), "bind", {"must_exist": True}),
-    (long_form("false", selinux="z"), "bind", {"must_exist": True, "options": "z"}),
+    (long_form(), "bind", {"options": "nocreate"}),
+    (long_form("false", selinux="z"), "bind", {"options": "z,nocreate"}),
     (long_form(True), "bind", {}),
     ("data:/data", "rbind,defaults", VOLUME),
     ("data:/data", "bind,ro", VOLUME | {"read_only": True}),
     ("data:/data", "ro,bind,rw", VOLUME),
     ("data:/data:ro", "bind,rw", VOLUME | {"read_only": True}),
-    ("data:/data:z,nocopy", "bind", VOLUME | {"options": "z", "nocopy": True}),
+    ("data:/data:z,nocopy", "bind", {"options": "volume,z", "nocopy": True}),
 ]
 
 
@@ -60,6 +60,12 @@ def test_a_written_file_states_them_with_the_keys_of_compose(mount: Any, o: str)
 
     assert "x-raftyard" not in text
     assert dict(read_stack("shop", text).services) == {"shop_db": spec_of(mount, o)}
+
+
+def test_only_a_required_path_waits_until_all_hosts_know_it() -> None:
+    specs = spec_of(f"{PLAIN}:z"), spec_of(long_form()), spec_of("data:/data")
+
+    assert [commands.rules_for(commands.PutService(name="db", spec=spec)) for spec in specs] == [0, 22, 22]
 
 
 def test_a_read_only_volume_keeps_its_backups() -> None:

@@ -4,6 +4,7 @@ import io
 import json
 import sys
 from pathlib import Path
+from subprocess import CompletedProcess
 
 import pytest
 
@@ -223,3 +224,25 @@ def test_a_directory_is_read_as_from_inside(tmp_path, monkeypatch, reader):
 
     assert from_outside == specs_of(loader.load(Sources(), "shop").document)
     assert (from_outside["shop_web"].image, from_outside["shop_web"].user) == ("12", "me")
+
+
+def test_a_path_that_must_exist_is_read_by_both_readers(tmp_path, reader):
+    mounts = "[./a:/a:z, {type: bind, source: ./b, target: /b, bind: {create_host_path: false}}]"
+
+    loaded = load(tmp_path, {"compose.yaml": f"services: {{web: {{image: web, volumes: {mounts}}}}}"})
+
+    assert [mount.must_exist for mount in specs_of(loaded.document)["shop_web"].volumes] == [False, True]
+
+
+@pytest.mark.parametrize(("version", "required"), [("2.33.0", [False, True, True]), ("5.0.2", [False] * 3)])
+def test_compose_2_omits_create_host_path_if_it_is_false(tmp_path, monkeypatch, version, required):
+    options = [{"create_host_path": True}, {}, {"selinux": "z"}]
+    mounts = [{"type": "bind", "source": "/a", "target": f"/{i}", "bind": bind} for i, bind in enumerate(options)]
+    printed = CompletedProcess((), 0, json.dumps({"services": {"web": {"image": "web", "volumes": mounts}}}), "")
+    monkeypatch.setattr(loader, "reference_loader", lambda: ("compose",))
+    monkeypatch.setattr(loader, "ask_compose_version", lambda _: version)
+    monkeypatch.setattr(loader, "_config", lambda *_: printed)
+
+    loaded = load(tmp_path, {"compose.yaml": "services: {}  # create_host_path"})
+
+    assert [mount.must_exist for mount in specs_of(loaded.document)["shop_web"].volumes] == required

@@ -27,8 +27,8 @@ REQUIRED = {"type": "bind", "source": DB, "target": "/data", "bind": {"create_ho
 BACKUP = {"to": "sftp:backup@10.0.0.9:/backups", "password": "secret"}
 
 
-def deploy(yard: Machines, mount: Any, *, like_compose: bool = False, **ours: Any) -> None:
-    db = {"image": "postgres", "restart": "always", "volumes": [mount]}
+def deploy(yard: Machines, *mounts: Any, like_compose: bool = False, **ours: Any) -> None:
+    db = {"image": "postgres", "restart": "always", "volumes": [*mounts]}
     db["deploy"] = {"placement": {"constraints": ["node.id != node_0"]}}
     data = {"driver_opts": {"type": "none", "o": "bind", "device": DB}, "x-raftyard": ours}
     body = {"services": {"db": db}, "volumes": {"data": data}, "x-raftyard": {"like_compose": like_compose}}
@@ -78,7 +78,7 @@ def test_a_service_waits_for_its_disk_and_says_why(yard: Machines, mount: Any, l
     reboot_without_disk(yard, home)
 
     assert yard.where() == []
-    assert [problem["summary"] for problem in problems(yard)] == [
+    assert [problem["sentence"] for problem in problems(yard)] == [
         f"shop_db cannot start: {DB} does not exist on {home}."
     ]
     yard.engines[home].volumes.unmounted = ()
@@ -93,7 +93,7 @@ def test_requiring_a_directory_replaces_no_container_and_protects_the_one_that_r
     start(yard, BOUND, like_compose=True)
 
     assert containers(yard, home) == before
-    assert yard.ask(DescribeStack(stack="shop"))["services"][0]["spec"]["volumes"][0]["must_exist"]
+    assert yard.ask(DescribeStack(stack="shop"))["services"][0]["spec"]["volumes"][0]["options"] == "volume"
     reboot_without_disk(yard, home)
     assert [problem["kind"] for problem in problems(yard)] == ["path-missing"]
 
@@ -107,6 +107,22 @@ def test_a_waiting_replica_starts_once_its_directory_may_be_created(yard: Machin
     yard.until(lambda: yard.where() == [home], 10)
 
 
+def test_no_replica_stops_for_a_version_whose_directory_is_missing(yard: Machines) -> None:
+    home = start(yard, BOUND)
+    before = containers(yard, home)
+    yard.engines[home].volumes.unmounted = ("/mnt/other",)
+    other = REQUIRED | {"source": "/mnt/other", "target": "/other", "read_only": True}
+
+    deploy(yard, BOUND, other)
+    yard.run(30)
+
+    assert containers(yard, home) == before
+    assert f"/mnt/other does not exist on {home}" in problems(yard)[0]["reason"]
+    yard.engines[home].volumes.unmounted = ()
+    deploy(yard, BOUND, other)
+    yard.until(lambda: containers(yard, home) != before and yard.where() == [home] and not problems(yard), 60)
+
+
 def test_a_directory_with_backups_is_not_restored_in_place_of_its_disk(yard: Machines) -> None:
     home = start(yard, BOUND, backup=BACKUP, on_loss="restore")
     back_up(yard)
@@ -118,7 +134,7 @@ def test_a_directory_with_backups_is_not_restored_in_place_of_its_disk(yard: Mac
     yard.run(900)
 
     assert yard.where() == []
-    assert f"the directory {DB} does not exist" in str(problems(yard))
+    assert f"{DB} does not exist" in str(yard.ask(DescribeVolume(volume=DB)))
     yard.engines[home].volumes.unmounted = ()
     yard.until(lambda: yard.where() == [home], 60)
     assert yard.engines[home].volumes.named[DB].contains(data)

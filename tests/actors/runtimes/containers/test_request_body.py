@@ -327,3 +327,19 @@ def test_in_a_shared_network_the_own_stack_comes_first():
     links = [endpoint["Links"] for endpoint in endpoints(one).values()]
     assert links == [["shop_web:web", "shop_db:db"]] * 2
     assert "Links" not in endpoints(wanted(networks=networks))["proxy"]
+
+
+def test_docker_itself_refuses_a_required_path_unless_it_needs_a_label():
+    volumes = (
+        Mount(type="bind", source="/a", target="/a", options="rslave,nocreate"),
+        Mount(type="bind", source="/b", target="/b", options="volume,ro"),
+        Mount(type="bind", source="/c", target="/c", options="z,nocreate", read_only=True),
+    )
+
+    config = host(volumes=volumes)
+
+    assert config["Mounts"] == [
+        {"Type": "bind", "Source": "/a", "Target": "/a", "ReadOnly": False, "BindOptions": {"Propagation": "rslave"}},
+        {"Type": "bind", "Source": "/b", "Target": "/b", "ReadOnly": True},
+    ]
+    assert config["Binds"] == ["/c:/c:ro,z"]
