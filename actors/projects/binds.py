@@ -38,8 +38,8 @@ def bind_of(service: str, entry: Any) -> Bind | None:
         source, target, *options = parts
         return Bind(service, source, posixpath.normpath(target), "ro" in "".join(options).split(","))
     if isinstance(entry, dict) and entry.get("type") == "bind" and isinstance(entry.get("source"), str):
-        options = entry.get("bind")
-        must_exist = isinstance(options, dict) and is_off(options.get("create_host_path"))
+        bind = entry.get("bind")
+        must_exist = isinstance(bind, dict) and is_off(bind.get("create_host_path"))
         is_read_only = str(entry.get("read_only")).lower() == "true"
         return Bind(service, entry["source"], target_of(entry), is_read_only, must_exist)
     return None

@@ -45,8 +45,9 @@ def write(**keys: str) -> None:
     Path("compose.yaml").write_text(f"services:\n  db:\n{lines}volumes: {{named: , other: }}\n")
 
 
-def compare(number: int = 1, **keys: str) -> list[str]:
-    """Compare the container that Compose has made of SERVICE with a file that has these keys instead."""
+def compare(number: int = 1, options: dict[str, str] | None = None, **keys: str) -> list[str]:
+    """Compare the container that Compose has made of SERVICE with a file that has these keys instead.
+    `options` are the driver options of its volumes."""
     write(**keys)
     config = CONFIG | {"Image": "redis:7", "Cmd": ["serve", "--requirepass", "s3cret"]}
     details = {
@@ -59,7 +60,7 @@ def compare(number: int = 1, **keys: str) -> list[str]:
             {"Type": "volume", "Name": ANONYMOUS, "Source": "anonymous", "Destination": "/data", "RW": True},
         ],
     }
-    docker = SimpleNamespace(inspect_container=lambda _: details, inspect_volume=lambda _: {})
+    docker = SimpleNamespace(inspect_container=lambda _: details, inspect_volume=lambda _: {"Options": options})
     images = {"7": IMAGE, "redis:7": IMAGE, "busybox": {"Id": "1", "Config": {}}}
     engine = SimpleNamespace(
         docker=lambda: nullcontext(docker), find_image=lambda name: images.get(name, {}), is_podman=lambda: False
@@ -83,6 +84,14 @@ def compare(number: int = 1, **keys: str) -> list[str]:
 )
 def test_edits_are_listed(keys: dict[str, str], differences: list[str]) -> None:
     assert compare(**keys) == [f"db: {text}" for text in differences]
+
+
+def test_a_volume_with_the_option_ro_counts_as_read_only() -> None:
+    options = {"type": "none", "o": "bind,ro", "device": os.path.abspath("files")}
+
+    differences = compare(options=options, volumes="[./files:/files, './files:/named']")
+
+    assert "db: /named would become writable" in differences
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from engine_case import output, wanted
 
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.containers.volumes import host_paths
-from raftyard.actors.runtimes.interface import EngineRefused
+from raftyard.actors.runtimes.interface import EngineRefused, Runtime
 from raftyard.actors.runtimes.permissions import Policy
 from raftyard.actors.state.specs.containers import Mount
 
@@ -75,3 +75,10 @@ def test_paths_are_examined_where_the_server_cannot_look(
     with pytest.raises(EngineRefused, match="does not exist"):
         containers.volumes.send(missing)
     assert os.listdir(disk) == ["empty"]
+
+
+def test_every_runtime_finds_missing_paths(runtime: Runtime, tmp_path: Path):
+    (tmp_path / "link").symlink_to(tmp_path / "disk")
+    missing = f"{tmp_path}/disk", f"{tmp_path}/link"
+
+    assert runtime.volumes.find_missing((str(tmp_path), *missing)) == missing

@@ -117,7 +117,7 @@ def test_no_replica_stops_for_a_version_whose_directory_is_missing(yard: Machine
     yard.run(30)
 
     assert containers(yard, home) == before
-    assert f"/mnt/other does not exist on {home}" in problems(yard)[0]["reason"]
+    assert f"/mnt/other does not exist on {home}, so mount its disk" in problems(yard)[0]["reason"]
     yard.engines[home].volumes.unmounted = ()
     deploy(yard, BOUND, other)
     yard.until(lambda: containers(yard, home) != before and yard.where() == [home] and not problems(yard), 60)
@@ -148,7 +148,7 @@ def test_a_directory_only_moves_to_a_host_that_has_it(yard: Machines) -> None:
     yard.ask(MoveVolume(volume=DB, node=other))
     yard.until(lambda: yard.ask(DescribeVolume(volume=DB))["move"]["state"] == "failed", 30)
 
-    assert "mount its disk, or create the directory" in yard.ask(DescribeVolume(volume=DB))["move"]["problem"]
+    assert "mount its disk, or create" in yard.ask(DescribeVolume(volume=DB))["move"]["problem"]
     assert (yard.where(), DB in yard.engines[other].volumes.named) == ([home], False)
     yard.engines[other].volumes.unmounted = ()
     yard.run(15)
