@@ -18,7 +18,6 @@ from ...resource_names import volume_name
 from ..client.api import EngineApi, EngineFailure
 from ..container_files import files_inside_mounts, tar_of_files
 from ..helper_containers import HelperContainers, machine_program
-from ..request_body import image_of
 from .host_paths import HostPaths
 
 _LABEL = "raftyard.preparation"
@@ -72,17 +71,17 @@ class VolumePreparation:
             if failure.status != 404:  # A missing image is reported by the service that runs it.
                 raise
 
-    def fill_directories(self, replica: DesiredReplica) -> None:
+    def fill_directories(self, spec: ServiceSpec, own_image: str) -> None:
         """Give the empty directories that stand for volumes the files and the owner that the image has there. A
         directory that is mounted read-only stays empty, because the stack may have no permission to write to it."""
-        for mount in replica.spec.volumes:
-            image = replica.spec.engine_options.volume_image if mount.nocopy else image_of(replica)
+        for mount in spec.volumes:
+            image = spec.engine_options.volume_image if mount.nocopy else own_image
             if not (mount.as_volume and image) or mount.denies_writes:
                 continue
             try:
                 with self._filling:
                     if self._paths.is_empty_directory(mount.source):
-                        self._fill_directory(mount, image, replica.spec.user)
+                        self._fill_directory(mount, image, spec.user)
             except EngineFailure as failure:
                 if failure.status != 404:  # A missing image is reported by the service that runs it.
                     raise

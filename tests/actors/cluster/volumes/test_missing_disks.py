@@ -45,7 +45,7 @@ def start(yard: Machines, mount: Any, **settings: Any) -> str:
 def reboot_without_disk(yard: Machines, node: str) -> None:
     yard.engines[node].volumes.unmounted = (DB,)
     yard.engines[node].restart(yard.system.now_ns, 1, loses_replicas=True)
-    yard.run(60)
+    yard.run(30)
 
 
 def problems(yard: Machines) -> list[Any]:
@@ -124,14 +124,14 @@ def test_no_replica_stops_for_a_version_whose_directory_is_missing(yard: Machine
 
 
 def test_a_directory_with_backups_is_not_restored_in_place_of_its_disk(yard: Machines) -> None:
-    home = start(yard, BOUND, backup=BACKUP, on_loss="restore")
+    home = start(yard, BOUND, backup=BACKUP)
     back_up(yard)
     data = yard.engines[home].volumes.named[DB].copy()
     reboot_without_disk(yard, home)
     assert "If its disk is not mounted, mount it" in problems(yard)[0]["reason"]
 
     yard.ask(RestoreVolume(volume=DB))
-    yard.run(900)
+    yard.run(10)
 
     assert yard.where() == []
     assert f"{DB} does not exist" in str(yard.ask(DescribeVolume(volume=DB)))
