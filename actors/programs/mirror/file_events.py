@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import ctypes
 import os
+import time
 from collections.abc import Iterator
-from errno import ESTALE
+from errno import ENOMEM, ESTALE
 from struct import Struct
 
 _NONBLOCK, _UNLIMITED_QUEUE, _REPORT_DFID_NAME = 0x2, 0x10, 0xC00
@@ -21,6 +22,7 @@ _EVENT = Struct("=I4xQ4xi12xI4x")
 """The length of an event, its mask, its process, and the length of its directory's handle. The handle's data and the
 name follow."""
 _HANDLE_HEADER_BYTES = 8
+_TRIES, _AGAIN_S = 1_000, 0.002
 _libc = ctypes.CDLL(None, use_errno=True)
 
 Names = tuple[str, ...]
@@ -72,7 +74,7 @@ class FileEvents:
     def _find_directory(self, handle: bytes) -> Names | None:
         """Return the path of a directory, or None if it is elsewhere in the file system, or deleted."""
         try:
-            directory = _check(_libc.open_by_handle_at(self._root, handle, os.O_PATH))
+            directory = self._open_handle(handle)
         except OSError as error:
             if error.errno != ESTALE:
                 raise
@@ -80,6 +82,15 @@ class FileEvents:
         path = _read_path(directory)
         os.close(directory)
         return path[len(self._path) :] if path[: len(self._path)] == self._path else None
+
+    def _open_handle(self, handle: bytes) -> int:
+        """Open a directory. If it is deleted, the kernel reports ENOMEM while it gives that inode to a new file."""
+        for _ in range(_TRIES):
+            directory: int = _libc.open_by_handle_at(self._root, handle, os.O_PATH)
+            if directory >= 0 or ctypes.get_errno() != ENOMEM:
+                break
+            time.sleep(_AGAIN_S)
+        return _check(directory)
 
 
 def _read_path(file: int) -> Names:
