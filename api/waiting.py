@@ -9,10 +9,8 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from msgspec.structs import replace
-
 from raftyard.actors import errors, requests as m
-from raftyard.actors.rollouts.waiting import drain_error, limit_backup_time, rollout_error, versions_in
+from raftyard.actors.rollouts.waiting import drain_error, rollout_error, versions_in
 
 from .access import Caller
 from .errors import MAX_ELECTION_S, Conflict, Problem, TimedOut, Unavailable, problem_of, token_has_ended
@@ -53,8 +51,6 @@ def send_and_wait(clusters: Clusters, cluster: str, message: Any, wait_s: float,
     if isinstance(message, _QUESTIONS):
         return _await_success(clusters, cluster, message, wait_s, caller)
     _await_leader(clusters, cluster, wait_s, caller)
-    if isinstance(message, m.ChangeStack | m.ChangeService):
-        message = replace(message, backup_within_s=limit_backup_time(wait_s, message.backup_within_s))
     # A copy, because every pass of this request gets the same object (listening/deferred.py).
     changed: Answer = dict(clusters.ask(cluster, message))
     if (question := _question_about(message, changed)) is None:

@@ -13,8 +13,9 @@ class ReleaseBackupView(TypedDict):
     release: int
     state: str
     """`due`, `running`, `made` or `failed`."""
-    within_s: NotRequired[float]
-    """While the release waits: the time that its backups get."""
+    is_progressing: NotRequired[bool]
+    """While the release waits: whether the backup, or a job that it waits for, is making progress. That time does not
+    count against the caller's time limit."""
     id: NotRequired[str]
     age_s: NotRequired[int]
     command: NotRequired[str]

@@ -29,6 +29,27 @@ def versions_in(answers: Iterable[Mapping[str, Any]]) -> tuple[ChangedService, .
     )
 
 
+class WaitingClock:
+    """The clock for a caller's time limit. It stands still while a backup before the release is making progress."""
+
+    def __init__(self, now: Callable[[], float]) -> None:
+        self._now = now
+        self._stopped_s: float | None = None
+        self.skipped_s = 0.0
+        """For how long it had stood still at the last verdict."""
+
+    def read(self) -> float:
+        return (self._now() if self._stopped_s is None else self._stopped_s) - self.skipped_s
+
+    def note_verdict(self, verdict: Mapping[str, Any] | None) -> None:
+        """Stop or continue until the next verdict. None means that there was no answer."""
+        now_s = self._now()
+        if self._stopped_s is not None:
+            self.skipped_s += now_s - self._stopped_s
+        backups = () if verdict is None else verdict.get("backups", ())
+        self._stopped_s = now_s if any(backup.get("is_progressing") for backup in backups) else None
+
+
 def poll_rollout(
     ask: Callable[[float | None], Verdict],
     now: Callable[[], float],
@@ -36,15 +57,25 @@ def poll_rollout(
     timeout_s: float,
     max_monitor_s: float | None = None,
 ) -> Iterator[Verdict]:
-    """Yield the results of `ask(max_monitor_s)` until one is final, or the time is up. The time limit also ends the
-    monitoring of new services. Raises Unavailable if there is no answer at the end, and no failure is known."""
+    """Yield the results of `ask(max_monitor_s)` until one is final, or the time is up on the `WaitingClock`. The time
+    limit also ends the monitoring of new services. Raises Unavailable if there is no answer at the end, and no failure
+    is known."""
+    clock = WaitingClock(now)
 
     def read(is_last: bool) -> Verdict:
-        return ask(0.0 if is_last else max_monitor_s)
+        verdict = None
+        try:
+            verdict = ask(0.0 if is_last else max_monitor_s)
+            return verdict
+        finally:
+            clock.note_verdict(verdict)
+
+    def choose_pause(counted_s: float) -> float:
+        return choose_pause_s(counted_s + clock.skipped_s)
 
     has_failed = False
     try:
-        for verdict in poll_until_timeout(read, timeout_s, now=now, sleep=sleep, choose_pause_s=choose_pause_s):
+        for verdict in poll_until_timeout(read, timeout_s, now=clock.read, sleep=sleep, choose_pause_s=choose_pause):
             yield verdict
             if verdict["is_final"]:
                 return
@@ -57,11 +88,6 @@ def poll_rollout(
 def choose_pause_s(passed_s: float) -> float:
     """Return how long to wait before the next poll."""
     return min(max(MIN_PAUSE_S, passed_s * PAUSE_SHARE), MAX_PAUSE_S)
-
-
-def limit_backup_time(limit_s: float, requested_s: float | None = None) -> float:
-    """Return the time for the backups before a release, which leaves at least half of the caller's limit."""
-    return min(round(limit_s / 2, 3), MAX_BACKUP_WITHIN_S if requested_s is None else requested_s)
 
 
 def rollout_error(rollout: RolloutView) -> RolloutFailed:

@@ -13,7 +13,6 @@ import click
 from raftyard.actors.causes.stored import describe
 from raftyard.actors.errors import StaleVersion, command_line
 from raftyard.actors.problems.words import counted
-from raftyard.api.calling.backup_time import send_within
 from raftyard.api.client import Client
 
 from ..client.declaring import Commands, add_actions, for_each, name_of, names_of, shown_as, with_client
@@ -195,6 +194,7 @@ def _point_out_missing_image(name: str, spec: Answer) -> None:
 @name_of("services")
 @with_change
 @click.option("--pull", is_flag=True, help="Check the registry for a newer image with the same tag.")
+@click.option("--no-backup", "skips_backup", is_flag=True, help="Do not back up volumes before the release.")
 @version_option
 @_yes_option
 @with_wait
@@ -204,6 +204,7 @@ def _update(
     name: str,
     change: ServiceChange,
     pull: bool,
+    skips_backup: bool,
     is_agreed: bool,
     version: int | None,
     is_waiting: bool,
@@ -216,7 +217,7 @@ def _update(
     planned = {"patch" if change.spec is None else "spec": body}
     is_confirmed = not is_agreed and confirm_service_change(client, name, planned, "Update")
     send = partial(client.ask, method, f"services/{name}", body, version=version, pull="true" if pull else None)
-    changed = send_within(send, timeout_s)
+    changed = send(backup_within_s=0 if skips_backup else None)
     if not is_confirmed:
         echo_dangers(changed.get("dangers", ()))
     click.echo(f"{name} updated, version {changed['version']}")

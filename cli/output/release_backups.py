@@ -22,8 +22,7 @@ def describe_progress(backup: ReleaseBackupView) -> str:
         return f"backed up as {backup['id']}"
     if backup["state"] == "failed":
         return "not backed up"
-    doing = "backing up" if backup["state"] == "running" else "waiting for its backup"
-    return doing + (f" (at most {backup['within_s']:g} s)" if "within_s" in backup else "")
+    return "backing up" if backup["state"] == "running" else "waiting for its backup"
 
 
 def summarize_backups(backups: Iterable[ReleaseBackupView]) -> str:

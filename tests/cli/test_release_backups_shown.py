@@ -1,6 +1,7 @@
 """What users see of the backups before releases, through the command line, REST and Python."""
 
 import json
+import math
 import re
 import shlex
 from pathlib import Path
@@ -54,7 +55,7 @@ def shop(tmp_path, monkeypatch):
 def test_up_shows_the_backup_and_the_lists_name_its_release(shop):
     shop.repositories.takes_s["backup"] = 3
     output = shop.up(2)
-    assert re.search(r"shop_data +backing up \(at most 150 s\)", output)
+    assert re.search(r"shop_data +backing up", output)
     assert re.search(r"web +.*waiting for the backup before the release", output)
     [id] = re.findall(r"shop_data was backed up first, as (\w+)", output)
     assert re.search(rf"(?m)^ +2 .* shop_data {id}", shop.run("releases"))
@@ -72,25 +73,39 @@ def test_a_failure_and_a_rollback_print_commands_that_work(shop):
     assert "shop_data restored" in shop.run(restore)
 
 
-def test_each_attempt_says_why_a_required_backup_has_failed(shop):
+@pytest.mark.parametrize("command", ["up", "service update shop_web --image shop:3 --wait"])
+def test_each_attempt_says_why_its_backup_has_failed_and_how_to_do_without(shop, command):
     shop.repositories.problem = "connection refused"
-    required = document(2)
-    required["volumes"]["data"]["x-raftyard"]["backup"]["before_release"] = "required"
-    Path("compose.yaml").write_text(json.dumps(required))
-    for command in ("up", "up", "service update shop_web --image shop:3 --wait"):
-        assert "The backup failed: connection refused." in " ".join(shop.run(command, 1).split())
+    Path("compose.yaml").write_text(json.dumps(document(2)))
+    for _ in range(2):
+        output = " ".join(shop.run(command, 1).split())
+        assert "The backup failed: connection refused." in output
+        assert "add --no-backup" in output
+    assert "backup failed" not in shop.run(f"{command} --no-backup")
 
 
-@pytest.mark.release("long-tests")
-def test_every_caller_keeps_half_of_its_limit(shop):
+def test_a_caller_without_time_does_not_skip_the_backup(shop):
+    shop.repositories.problem = "connection refused"
+    Path("compose.yaml").write_text(json.dumps(document(2)))
+    shop.run("up --no-wait --timeout 0")
+    with pytest.raises(RolloutFailed, match="--no-backup"):
+        shop.client.ask("POST", "rollout", {"stack": "shop"}, wait="60s")
+    assert shop.client.releases("shop")[0]["backups"][0]["state"] == "failed"
+
+
+def test_a_backup_that_makes_progress_does_not_count_against_the_wait_of_a_request(shop):
+    shop.repositories.takes_s["backup"], shop.repositories.stuck_after_s = 45, math.inf
+    verdict = shop.client.ask("PUT", "stacks/shop", document(2), wait="30s")["verdict"]
+    assert (verdict["state"], verdict["backups"][0]["state"]) == ("succeeded", "made")
+
+
+def test_a_request_can_limit_or_skip_the_backup(shop):
     shop.repositories.takes_s["backup"] = 1_000
-    output = " ".join(shop.up(2, "--timeout 40").split())
-    assert "Release 2 went ahead without a backup of shop_data. The backup failed: it did not end within 20 s" in output
-    shop.client.deploy(document(3), name="shop", within=50)
-    shop.client.ask("PUT", "stacks/shop", document(4), wait="44s", backup_within_s=100)
-    shop.run("service update shop_web --image shop:5 --wait --timeout 36")
-    problems = [release["backups"][0]["problem"] for release in shop.client.releases("shop")[:3]]
-    assert problems == [f"it did not end within {seconds} s" for seconds in (18, 22, 25)]
+    with pytest.raises(RolloutFailed):
+        shop.client.ask("PUT", "stacks/shop", document(2), wait="60s", backup_within_s=3)
+    assert shop.client.releases("shop")[0]["backups"][0]["problem"] == "it did not end within 3 s"
+    skipped = shop.client.ask("PUT", "stacks/shop", document(2), wait="60s", backup_within_s=0)
+    assert skipped["verdict"]["state"] == "succeeded"
     with pytest.raises(InvalidRequest, match="backup_within_s"):
         shop.client.ask("PUT", "stacks/shop", document(6), backup_within_s=-1)
 

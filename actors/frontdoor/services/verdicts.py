@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ...errors import QueueFull, Unavailable
 from ...requests import DescribeDrains, DescribeRemoval, DescribeRollout, DescribeVerdict
 from ...responses import AwaitedVerdict, DrainView, RolloutView
-from ...rollouts.waiting import choose_pause_s
+from ...rollouts.waiting import WaitingClock, choose_pause_s
 from ...system import Promise
 from ..base.part import Part, PartContext, handles, kept
 from ..nodes.drains import Drains
@@ -36,11 +36,12 @@ class AwaitedVerdicts(Part):
             raise QueueFull(f"{MAX_WAITING:,} requests already wait for verdicts, which is the maximum")
         context = self._door.context
         promise: Promise[AwaitedVerdict] = context.promise()
-        began_s = context.now() - request.waited_s
+        clock = WaitingClock(context.now)
+        began_s = clock.read() - request.waited_s
         end_s = min(request.timeout_s, request.waited_s + request.turn_s)
 
         def ask(known: RolloutView | DrainView | None) -> None:
-            is_last = context.now() - began_s >= request.timeout_s - 1e-6
+            is_last = clock.read() - began_s >= request.timeout_s - 1e-6
             asked = kept(None).then(lambda _: self._ask(request, is_last=is_last))
             asked.on_settled(partial(answered, known, is_last))
 
@@ -48,12 +49,15 @@ class AwaitedVerdicts(Part):
             if answer.error is not None and not isinstance(answer.error, Unavailable):
                 promise.fail(answer.error)
                 return
-            verdict, waited_s = answer.value or known, context.now() - began_s
-            if is_last or (verdict is not None and verdict["is_final"]) or end_s <= waited_s < request.timeout_s:
+            clock.note_verdict(answer.value)
+            verdict, waited_s = answer.value or known, clock.read() - began_s
+            passed_s = waited_s + clock.skipped_s
+            is_turn_over = end_s <= passed_s and waited_s < request.timeout_s
+            if is_last or (verdict is not None and verdict["is_final"]) or is_turn_over:
                 waited_s = request.timeout_s if is_last else waited_s
                 promise.keep(AwaitedVerdict(verdict=verdict, waited_s=waited_s))
                 return
-            pause_s = max(choose_pause_s(waited_s), self._waiting / MAX_QUESTIONS_PER_S)
+            pause_s = max(choose_pause_s(passed_s), self._waiting / MAX_QUESTIONS_PER_S)
             self._questions.later(max(0.0, min(pause_s, request.timeout_s - waited_s)), partial(ask, verdict))
 
         self._waiting += 1

@@ -11,6 +11,7 @@ from ...state.releases.backup_choice import list_failed_releases, list_undone_re
 from ...state.releases.plans import Rollback
 from ...state.tables.releases import Subject, subject_of
 from ...state.values.releases import Release, ReleaseBackup
+from ..volumes.release_backups import is_progressing
 from .kinds import Source
 
 
@@ -61,9 +62,11 @@ def _gather_backup_facts(source: Source, name: str, log_index: int, *, with_undo
     is_own = log_index in (0, newest.origin.index)
     lacks_backup = source.state.lacks_release_backup(subject)
     facts = BackupFacts(own=describe_backups(source, newest) if is_own or wait or lacks_backup else [], undoing=[])
-    for view in facts["own"]:
-        if wait is not None and view["state"] in ("due", "running"):
-            view["within_s"] = wait.within_s
+    if wait is not None and source.loop is not None:
+        stuck = source.loop.controllers.backups.find_stuck_volumes()
+        for view in facts["own"]:
+            if view["state"] in ("due", "running"):
+                view["is_progressing"] = is_progressing(source.state, view["volume"], stuck)
     if lacks_backup:
         facts["has_failed_release"] = True
     if with_undoing and newest.restores is None:

@@ -1,30 +1,40 @@
 """Decides the next step for a release that waits for its backups (`state/releases/backups.py`).
 
-The wait is over once every endangered volume has a result, or the time is up. It only fails a release whose backup is
-required.
+The release begins once every endangered volume has its backup. It fails as soon as one of them has failed or is stuck.
+In this file, `stuck` says by volume why its job, or the job ahead of it, makes no progress.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
+
 from ...state.machine import ClusterState
 from ...state.tables.releases import Subject
+from ...state.tables.volume_backups import BackupJob
 from ...state.values.commands import DecideReleaseBackups, StartBackupJob
 from ...state.values.releases import BackupWait, ReleaseBackup
 from ...state.volumes.backed_up import BackedUp
 
-SETTLING_SHARE = 1 / 3
-"""The fraction of its time limit that a backup spends waiting for replicas that are starting."""
+MAX_SETTLING_S = 50.0
+"""For how long a release waits for replicas that are starting, and for a stuck job to recover."""
+MAX_LOOKUP_S = 150.0
+"""For how long it waits for hosts to look up images. An image that they find later begins another wait."""
 
 
-def decide_step(state: ClusterState, subject: Subject, wait: BackupWait, now_ms: int) -> DecideReleaseBackups | None:
+def decide_step(
+    state: ClusterState, subject: Subject, wait: BackupWait, now_ms: int, stuck: Mapping[str, str]
+) -> DecideReleaseBackups | None:
     """Decide the next step for a release's backups, or return None if there is nothing to do but wait. `now_ms` is on
     the cluster clock."""
     until_ms = now_ms + round(wait.within_s * 1_000)
     if wait.until_ms:
         until_ms = min(until_ms, wait.until_ms)  # A later deployment can only shorten the time.
     is_late = now_ms >= until_ms
-    is_patient = until_ms - now_ms > wait.within_s * 1_000 * (1 - SETTLING_SHARE)
-    endangered = {backed.volume: backed for backed in state.list_endangered(subject, wait)}
+    waited_s = wait.within_s - (until_ms - now_ms) / 1_000
+    is_patient = waited_s < min(MAX_SETTLING_S, wait.within_s / 3)
+
+    # A trial can make no backups, and only has a copy of the data.
+    endangered = {} if state.is_trial() else {backed.volume: backed for backed in state.list_endangered(subject, wait)}
     known = {backup.volume: backup for backup in wait.backups}
     backups = dict(known)
     for volume in endangered:
@@ -34,16 +44,20 @@ def decide_step(state: ClusterState, subject: Subject, wait: BackupWait, now_ms:
         if problem := _find_obstacle(state, backup, is_wanted=volume in endangered):
             backups[volume] = ReleaseBackup(volume=volume, state="failed", problem=problem)
         elif backup.state == "due" and not is_late and _can_start(state, endangered[volume], is_patient=is_patient):
-            is_at_rest = not state.desired_tasks(endangered[volume].service)
-            starts.append(StartBackupJob(volume=volume, kind="backup", release=wait.release, skips_before=is_at_rest))
-    is_done = all(backup.has_ended for backup in backups.values()) and not _may_find_image(state, wait)
-    required = [backups[volume] for volume, backed in endangered.items() if _is_required(state, backed)]
-    has_failed = any(backup.state == "failed" or (is_late and backup.state != "made") for backup in required)
+            skips_before = _is_at_rest(state, endangered[volume])
+            starts.append(StartBackupJob(volume=volume, kind="backup", release=wait.release, skips_before=skips_before))
+
+    missing = [backups[volume] for volume in endangered if backups[volume].state != "made"]
     problem = ""
     if is_late:
         problem = f"it did not end within {wait.within_s:g} s"
-    elif has_failed:
+    elif any(backup.state == "failed" for backup in missing):
         problem = "the backup of another volume has failed"
+    elif not is_patient:
+        problem = _describe_stuck_job(state, missing, stuck)
+    has_failed = bool(missing and problem)
+    awaits_image = waited_s < MAX_LOOKUP_S and _may_find_image(state, wait)
+    is_done = all(backup.has_ended for backup in backups.values()) and not awaits_image
     is_over = is_done or is_late or has_failed
     if not (is_over or starts) and backups == known and until_ms == wait.until_ms:
         return None
@@ -60,34 +74,66 @@ def decide_step(state: ClusterState, subject: Subject, wait: BackupWait, now_ms:
     )
 
 
-def _is_required(state: ClusterState, backup: BackedUp) -> bool:
-    return backup.settings.required_for_release and not state.is_trial()  # A trial can make no backups.
+def is_progressing(state: ClusterState, volume: str, stuck: Mapping[str, str]) -> bool:
+    """Check whether a volume's backup is making progress, or waits for another job that does."""
+    job = _find_job(state, volume)
+    return job is not None and volume not in stuck and not _is_on_broken_host(state, job)
+
+
+def _describe_stuck_job(state: ClusterState, backups: Iterable[ReleaseBackup], stuck: Mapping[str, str]) -> str:
+    """Say why these backups are given up, or return an empty string if they may still end."""
+    for backup in backups:
+        job = _find_job(state, backup.volume)
+        if job is None:
+            continue
+        if _is_on_broken_host(state, job):  # It may not even report that the job is stuck.
+            return f"the host of {backup.volume} is down or broken"
+        # The progress of a dump cannot be measured, so only its own time limit ends it.
+        if backup.volume in stuck and job.step != "before":
+            return f"it got stuck at {backup.volume}: {stuck[backup.volume]}"
+    return ""
 
 
 def _find_obstacle(state: ClusterState, backup: ReleaseBackup, *, is_wanted: bool) -> str:
     """Return why an unfinished backup can never finish, or an empty string if it still can."""
-    record = state.volumes.backups().get(backup.volume)
-    job = None if record is None else record.job
     if backup.has_ended:
         return ""
-    if job is not None and job.kind == "restore":
-        return "the volume was being restored"
     if backup.state == "running":
+        job = _find_job(state, backup.volume)
         return "it was interrupted" if job is None or not job.release else ""
     return "" if is_wanted else "a later change has made it unnecessary"
 
 
 def _can_start(state: ClusterState, backup: BackedUp, *, is_patient: bool) -> bool:
-    """Whether a release's backup can start. An earlier backup has to end first, because it lacks the latest writes. And
-    a replica that is starting could neither run `before` nor be paused."""
-    record, service = state.volumes.backups().get(backup.volume), state.service_table().known(backup.service)
-    if record is not None and record.job is not None and record.job.kind == "backup" and not record.job.follows_restore:
+    """Whether a release's backup can start. A restore has to end first, and so does an earlier backup, because it lacks
+    the latest writes. And a replica that is starting could neither run `before` nor be paused."""
+    job, service = _find_job(state, backup.volume), state.service_table().known(backup.service)
+    if job is not None and job.kind in ("backup", "restore") and not job.follows_restore:
         return False
     is_starting = state.running_count(service.name) < service.replicas - service.held and not service.awaits_backup
     return not (is_starting and is_patient)
+
+
+def _is_at_rest(state: ClusterState, backup: BackedUp) -> bool:
+    """Check whether a backup does without `before`, because its service is stopped, or is down and this release may
+    repair it."""
+    service = state.service_table().known(backup.service)
+    if service.awaits_backup and not state.running_count(service.name):
+        return True
+    return not state.desired_tasks(service.name)
 
 
 def _may_find_image(state: ClusterState, wait: BackupWait) -> bool:
     """Check whether a host may still report that the tag of a waiting service means a new image."""
     services = [state.service_table().find(name) for name in wait.services]
     return any(service is not None and service.awaits_backup and service.is_looking for service in services)
+
+
+def _find_job(state: ClusterState, volume: str) -> BackupJob | None:
+    record = state.volumes.backups().get(volume)
+    return None if record is None else record.job
+
+
+def _is_on_broken_host(state: ClusterState, job: BackupJob) -> bool:
+    nodes = state.node_table()
+    return not nodes.count(nodes.using(job.engine) & nodes.ready & ~nodes.with_health("broken"))

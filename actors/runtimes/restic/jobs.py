@@ -23,6 +23,8 @@ BEFORE = "the command before the backup"
 MAX_REASON = 200
 SAVE_REDIS = ("sh", "-c", read_script(__file__, "save_redis.sh"), "sh")
 _SAVING = Limit(total_s=10 * 60, idle_s=10 * 60, stuck_s=5 * 60, is_blind=True)
+_SAVING_FOR_RELEASE = _SAVING._replace(total_s=60)
+"""This ends before the job is reported as stuck, which would fail the release."""
 
 
 def prepare(command: Command, task: BackupTask) -> None:
@@ -37,8 +39,9 @@ def prepare(command: Command, task: BackupTask) -> None:
 
 def await_save(command: Command, task: BackupTask) -> bool:
     """Wait for SAVE_REDIS, which a replica is running, and return whether it has succeeded."""
+    limit = _SAVING_FOR_RELEASE if task.release else _SAVING
     try:
-        return finish(command, "saving the data of Redis", _SAVING, task.control).code == 0
+        return finish(command, "saving the data of Redis", limit, task.control).code == 0
     except TimeIsUp:
         return False
 

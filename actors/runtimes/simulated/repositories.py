@@ -26,12 +26,13 @@ class VolumeStore(Protocol):
 
 class SimulatedRepositories:
     """Backups of volumes. problem: why none of the repositories can be used. epoch_ns: the time of day at which the
-    simulation began. takes_s: how long each kind of job takes."""
+    simulation began. takes_s: how long each kind of job takes. stuck_after_s: when a job is reported as stuck."""
 
     def __init__(self) -> None:
         self.problem = ""
         self.epoch_ns = 0
         self.takes_s: dict[str, float] = {}
+        self.stuck_after_s = 60.0
         self.backups: dict[tuple[str, str], dict[Snapshot, SimulatedVolume]] = {}
         """The backups by repository and volume."""
         self.is_intact: dict[str, bool] = {}
@@ -44,15 +45,15 @@ class SimulatedRepositories:
         """See `RuntimeVolumes.back_up`."""
         to, volumes = task.settings.to, store.named
         if task.kind == "backup" and task.uses_copy and task.volume in volumes:
-            yield from _wait_paused(task, volumes[task.volume], self.takes_s.get(task.kind, 0), now_ns)
+            yield from self._wait_paused(task, volumes[task.volume], self.takes_s.get(task.kind, 0), now_ns)
         else:
-            yield from _wait(task, self.takes_s.get(task.kind, 0), now_ns)
+            yield from self._wait(task, self.takes_s.get(task.kind, 0), now_ns)
         if task.kind == "prepare":
             return None
         if self.problem or self.is_intact.get(to) is False:
             raise EngineRefused(self.problem or "config or key is damaged")
         if task.kind == "backup" and to not in self.is_intact:
-            yield from _wait(task, CREATING_S, now_ns)
+            yield from self._wait(task, CREATING_S, now_ns)
             self.is_intact[to] = to not in self.is_intact
         known = self.backups.setdefault((to, _name_of(task)), {})
         if task.kind == "backup":
@@ -104,28 +105,29 @@ class SimulatedRepositories:
         stored = self.backups[task.settings.to, _name_of(task)][made] = data.copy()
         stored.nested = copy_nested(task, store.anonymous)
 
+    def _wait_paused(
+        self, task: BackupTask, volume: SimulatedVolume, takes_s: float, now_ns: Callable[[], int]
+    ) -> Steps[None]:
+        """Let a backup take its time, as much of it as possible with its services paused."""
+        pause_s = min(takes_s, limit_pause(task).ends_itself_s or math.inf)
+        volume.paused_until_ns = now_ns() + ns_from_s(pause_s)
+        task.control.pauses.begun += 1
+        try:
+            yield from self._wait(task, pause_s, now_ns)
+        finally:
+            task.control.pauses.ended += 1
+        yield from self._wait(task, takes_s - pause_s, now_ns)
+
+    def _wait(self, task: BackupTask, takes_s: float, now_ns: Callable[[], int]) -> Steps[None]:
+        """Let a job take its time."""
+        began_ns = now_ns()
+        while not task.control.is_cancelled and now_ns() < began_ns + ns_from_s(takes_s):
+            is_stuck = now_ns() > began_ns + ns_from_s(self.stuck_after_s)
+            task.control.stuck = "it has made no progress" if is_stuck else ""
+            yield Step(kind="list")
+        if task.control.is_cancelled:
+            raise EngineRefused(CANCELLED)
+
 
 def _name_of(task: BackupTask) -> str:
     return task.project_name or task.name
-
-
-def _wait_paused(task: BackupTask, volume: SimulatedVolume, takes_s: float, now_ns: Callable[[], int]) -> Steps[None]:
-    """Let a backup take its time, as much of it as possible with its services paused."""
-    pause_s = min(takes_s, limit_pause(task).ends_itself_s or math.inf)
-    volume.paused_until_ns = now_ns() + ns_from_s(pause_s)
-    task.control.pauses.begun += 1
-    try:
-        yield from _wait(task, pause_s, now_ns)
-    finally:
-        task.control.pauses.ended += 1
-    yield from _wait(task, takes_s - pause_s, now_ns)
-
-
-def _wait(task: BackupTask, takes_s: float, now_ns: Callable[[], int]) -> Steps[None]:
-    """Let a job take its time. After a minute, it is reported as stuck."""
-    began_ns = now_ns()
-    while not task.control.is_cancelled and now_ns() < began_ns + ns_from_s(takes_s):
-        task.control.stuck = "it has made no progress" if now_ns() > began_ns + ns_from_s(60) else ""
-        yield Step(kind="list")
-    if task.control.is_cancelled:
-        raise EngineRefused(CANCELLED)

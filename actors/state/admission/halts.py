@@ -16,7 +16,7 @@ HaltKind = Literal["failed", "paused", "rolled-back", "stopped", "scaled-to-zero
 
 class Halt(NamedTuple):
     """A service that keeps others waiting, and why. endless: it has to complete, but always restarts.
-    no-backup: a required backup has failed, which `service` then describes."""
+    no-backup: the backup before its release has failed, which `service` then describes."""
 
     service: str
     kind: HaltKind

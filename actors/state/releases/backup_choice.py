@@ -16,9 +16,6 @@ from ..values.releases import BackupWait, Release, ReleaseBackup
 from ..volumes.backed_up import BackedUp, backed_up
 from .reading import Timeline
 
-DEFAULT_WITHIN_S = 60.0
-"""The time for the backups of a release whose caller has not stated a limit."""
-
 
 def list_endangered(tables: ClusterTables, subject: Subject, wait: BackupWait) -> list[BackedUp]:
     """List the volumes with backups that the waiting services may change in a new way."""

@@ -4,8 +4,8 @@ A deployment that allows time for backups holds back every service that it has c
 previous release serves meanwhile. That is all that `apply` decides: the leader says which volumes are backed up, if
 any, and when the wait is over (`leader/volumes/release_backups.py`). The results become part of the release.
 
-If a required backup fails, the wait ends, but its services keep `awaits_backup`. The next deployment makes them wait
-for another attempt, unless it skips the backups. A job that has failed without a backup waits likewise.
+If a backup fails, the wait ends, but its services keep `awaits_backup`. The next deployment makes them wait for
+another attempt, unless it skips the backups. A job that has failed without a backup waits likewise.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from ..rules import Rules
 from ..services.outcomes import record_failure
 from ..services.running_jobs import runs_once
 from ..specs.backups import VolumeBackup
@@ -62,12 +63,14 @@ def review_wait(
 def _hold_retries(
     tables: ClusterTables, change: Change, subject: Subject, history: ReleaseHistory, services: list[Service]
 ) -> None:
-    """Hold back what a deployment tries again, until the release has its required backups."""
+    """Hold back what a deployment tries again, until the release has its backups."""
     newest = history.releases[-1]
     is_backed_up = bool(newest.backups) and all(backup.state == "made" for backup in newest.backups)
     retried = [service for service in services if tables.releases.lacks_backup(service)]
-    is_required = any(settings.required_for_release for settings in _list_settings(tables, subject))
-    if is_required and not is_backed_up and len(history.releases) > 1:
+    needed = _list_settings(tables, subject)
+    if tables.rules < Rules.RETRIED_JOBS_NEED_BACKUPS:
+        needed = [settings for settings in needed if settings.required_for_release]
+    if needed and not is_backed_up and len(history.releases) > 1:
         retried += [service for service in services if _is_due_job(service) and not service.awaits_backup]
     if not retried:
         return

@@ -59,7 +59,7 @@ class VolumeBackup(_Settings, frozen=True, kw_only=True):
     project_path: Annotated[str, msgspec.Meta(max_length=MAX_PROJECT_PATH)] = ""
     never_pause: bool = False
     required_for_release: bool = False
-    """Whether the backup before a release may pause for longer, and the release fails without it."""
+    """Whether the backup before a release may pause for longer than 5 s."""
 
     @property
     def states_pause(self) -> bool:

@@ -105,7 +105,7 @@ class ReleaseTable:
                 releases[position] = replace(release, backups=wait.backups)
 
     def lacks_backup(self, service: Service) -> bool:
-        """Check whether the new version of a service cannot start, because a required backup has failed."""
+        """Check whether the new version of a service cannot start, because the backup before it has failed."""
         if not service.awaits_backup:
             return False
         wait = self.backup_waits.get(subject_of(service.stack, service.name))

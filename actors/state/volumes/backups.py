@@ -107,7 +107,7 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
             record = msgspec.structs.replace(record, passed_before_ms=record.passed_ms)
         record = msgspec.structs.replace(record, checked_ms=command.now_ms, check_problem=problem)
     elif job.release and job.is_cancelled:
-        pass  # The release has its own warning, and the repository may be well.
+        pass  # The release reports that itself, and the repository may be well.
     elif job.kind == "backup" or problem:
         record = _with_problem(record, job, problem, tables.rules)
     if job.kind == "backup" and not problem:

@@ -1,5 +1,6 @@
-"""A release waits for a backup of the data that it may change, and only fails because of it if its user insists."""
+"""A release waits for a backup of the data that it may change, and fails without it."""
 
+import math
 from collections.abc import Iterator
 from typing import Any
 
@@ -24,6 +25,7 @@ from raftyard.actors.requests import (
     RestoreVolume,
     RollBackStack,
 )
+from raftyard.actors.rollouts.waiting import poll_rollout
 from raftyard.actors.state.machine import ClusterState
 
 SLOW_S = 8
@@ -69,11 +71,17 @@ class Shop(EngineYard):
         self.ask(BackUpVolume(volume="shop_data"))
         self.until(lambda: not self.ask(DescribeVolumeBackups(volume="shop_data"))["under_way"])
 
-    def slow_down(self, kind: str = "backup", seconds: float = SLOW_S) -> None:
+    def slow_down(self, kind: str = "backup", seconds: float = SLOW_S, stuck_after_s: float = math.inf) -> None:
         self.engine.volumes.repositories.takes_s[kind] = seconds
+        self.engine.volumes.repositories.stuck_after_s = stuck_after_s
+
+    def await_verdict(self, timeout_s: float) -> Any:
+        """Wait as `up` does, and return the last verdict."""
+        return [*poll_rollout(lambda _: self.verdict(), lambda: self.now, lambda _: self.run(1), timeout_s)][-1]
 
 
 OLD = ["db:1", "static:1", "web:1"]
+NEW = ["db:1", "static:1", "web:2"]
 
 
 @pytest.fixture
@@ -103,7 +111,8 @@ def test_nothing_new_starts_before_the_backup_has_ended(shop: Shop, changed: Any
     shop.deploy(**changed, by=Author(name="ci", stacks=("shop",)))
     shop.run(SLOW_S - 1)
     assert (len(shop.engine.starts), shop.images()) == (starts, OLD)
-    assert shop.verdict()["backups"] == [{"volume": "shop_data", "release": 2, "state": "running", "within_s": 60}]
+    running = {"volume": "shop_data", "release": 2, "state": "running", "is_progressing": True}
+    assert shop.verdict()["backups"] == [running]
     verdict = shop.finish()
     [made] = shop.backups()
     assert (verdict["state"], verdict["backups"][0]["id"], made["release"]) == ("succeeded", made["id"], 2)
@@ -155,25 +164,23 @@ def test_a_single_service_waits_but_its_restart_and_rollback_do_not(shop: Shop) 
 
 
 @pytest.mark.parametrize("slow", ["prepare", "backup"])
-def test_a_backup_or_its_dump_is_cancelled_after_its_time(shop: Shop, slow: str) -> None:
+def test_a_backup_or_its_dump_is_cancelled_after_the_time_that_the_request_allows(shop: Shop, slow: str) -> None:
     shop.slow_down(slow, 1_000)
     shop.deploy(10, web={"image": "web:2"}, backup={"before": "dump"})
     shop.run(9)
     assert shop.images() == OLD
-    shop.until(lambda: "web:2" in shop.images(), 3)
-    verdict = shop.finish()
-    assert verdict["state"] == "succeeded"
+    verdict = shop.finish(3)
+    assert (verdict["state"], shop.images()) == ("failed", OLD)
     [warning] = [problem for problem in verdict["problems"] if problem["kind"] == "release-backup-failed"]
-    assert warning["reason"].startswith(
-        "The backup failed: it did not end within 10 s. With `before_release: required`"
-    )
+    assert warning["reason"] == "The backup failed: it did not end within 10 s."
+    shop.run(2)
     shown = shop.ask(DescribeVolumeBackups(volume="shop_data"))
     assert (shown["under_way"], shown["problem"], shown["results"]) == ("", "", [])
 
 
 def test_a_long_backup_fails_no_release(shop: Shop) -> None:
     shop.slow_down(seconds=140)
-    shop.deploy(150, migrate=job("migrate:2"), web={"image": "web:2"}, worker={"image": "worker:1"})
+    shop.deploy(migrate=job("migrate:2"), web={"image": "web:2"}, worker={"image": "worker:1"})
     for _ in range(13):
         shop.run(10)
         assert shop.verdict()["state"] == "in-progress"
@@ -181,11 +188,63 @@ def test_a_long_backup_fails_no_release(shop: Shop) -> None:
     assert shop.finish()["state"] == "succeeded"
 
 
-def test_a_release_continues_at_once_if_its_backup_fails(shop: Shop) -> None:
-    shop.engine.volumes.repositories.problem = "connection refused"
+@pytest.mark.slow
+@pytest.mark.parametrize("is_queued", [False, True])
+def test_a_backup_that_makes_progress_does_not_use_up_the_time_of_its_caller(shop: Shop, is_queued: bool) -> None:
+    shop.slow_down(seconds=70)
+    if is_queued:
+        shop.ask(BackUpVolume(volume="shop_data"))
     shop.deploy(web={"image": "web:2"})
-    shop.until(lambda: "web:2" in shop.images(), 3)
-    assert shop.finish()["backups"][0]["problem"] == "connection refused"
+    assert (shop.await_verdict(30)["state"], shop.images()) == ("succeeded", NEW)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_queued", [False, True])
+def test_a_backup_that_is_stuck_fails_the_release(shop: Shop, is_queued: bool) -> None:
+    shop.slow_down(seconds=1_000, stuck_after_s=60)
+    if is_queued:
+        shop.ask(BackUpVolume(volume="shop_data"))
+    shop.deploy(web={"image": "web:2"})
+    verdict = shop.await_verdict(30)
+    assert (verdict["state"], shop.images()) == ("failed", OLD)
+    assert verdict["backups"][0]["problem"] == "it got stuck at shop_data: it has made no progress"
+
+
+@pytest.mark.slow
+def test_a_dump_that_seems_stuck_uses_up_the_time_of_its_caller_but_may_still_end(shop: Shop) -> None:
+    shop.slow_down("prepare", 80, stuck_after_s=55)
+    shop.deploy(web={"image": "web:2"}, backup={"before": "dump"})
+    assert (shop.await_verdict(10)["state"], shop.images()) == ("in-progress", OLD)
+    assert shop.finish()["state"] == "succeeded"
+
+
+@pytest.mark.slow
+def test_a_backup_on_a_host_whose_engine_is_away_fails_the_release(shop: Shop) -> None:
+    shop.slow_down(seconds=1_000)
+    shop.deploy(web={"image": "web:2"})
+    shop.run(2)
+    shop.engine.faults.is_away = True
+    shop.until(lambda: not shop.state().backup_waits, 120, step_s=1)
+    assert shop.state().find_halt("shop_web").kind == "no-backup"
+
+
+@pytest.mark.slow
+def test_a_release_waits_for_a_restore_and_then_backs_up_its_result(shop: Shop) -> None:
+    shop.back_up()
+    shop.slow_down("restore")
+    shop.ask(RestoreVolume(volume="shop_data"))
+    verdict = shop.release(web={"image": "web:2"})
+    assert (verdict["state"], verdict["backups"][0]["state"]) == ("succeeded", "made")
+
+
+@pytest.mark.slow
+def test_the_repair_of_a_database_that_cannot_run_its_dump_is_backed_up_without_it(shop: Shop) -> None:
+    crashing = {"image": "db:2", "x-raftyard": {"simulate": {"run_s": 0.01, "exit_code": 1}}}
+    shop.release(db=crashing, backup={"before": "dump"})
+    shop.until(lambda: not shop.state().running_count("shop_db"))
+    shop.slow_down("prepare", 1_000)
+    verdict = shop.release(db={"image": "db:3"}, backup={"before": "dump"})
+    assert (verdict["state"], verdict["backups"][0]["state"]) == ("succeeded", "made")
 
 
 @pytest.mark.slow
@@ -329,11 +388,9 @@ def test_undoing_a_second_failure_names_the_backup_from_before_the_first(shop: S
     assert [backup["release"] for backup in plan["undoing_backups"]] == [2]
 
 
-# -- required backups
+# -- failed backups
 
-REQUIRED = {"backup": {"before_release": "required"}}
-MIGRATION = REQUIRED | {"migrate": job("migrate:2"), "web": {"image": "web:2"}}
-NEW = ["db:1", "static:1", "web:2"]
+MIGRATION = {"migrate": job("migrate:2"), "web": {"image": "web:2"}}
 
 
 def fail_backup(shop: Shop, **changed: Any) -> Any:
@@ -351,16 +408,17 @@ def fail_backup(shop: Shop, **changed: Any) -> Any:
     "changed",
     [
         MIGRATION,
-        REQUIRED | {"db": {"image": "db:2"}},
-        REQUIRED | {"worker": {"image": "worker:1", "depends_on": ["db"]}},
-        REQUIRED | {"static": {"pre_start": [{"command": "migrate"}]}},
+        {"db": {"image": "db:2"}},
+        {"worker": {"image": "worker:1", "depends_on": ["db"]}},
+        {"static": {"pre_start": [{"command": "migrate"}]}},
     ],
     ids=["job", "owner", "new service", "step"],
 )
-def test_without_a_required_backup_a_release_and_its_retry_fail(shop: Shop, changed: Any) -> None:
+def test_without_its_backup_a_release_and_its_retry_fail(shop: Shop, changed: Any) -> None:
     for _ in range(2):
         verdict = fail_backup(shop, **changed)
         assert "waits for the backup before the release, which has failed" in verdict["message"]
+        assert "--no-backup" in verdict["message"]
         [warning] = [problem for problem in verdict["problems"] if problem["kind"] == "release-backup-failed"]
         assert warning["sentence"] == "Release 2 cannot begin without a backup of shop_data."
         assert (warning["reason"], verdict.get("undoing_backups")) == ("The backup failed: connection refused.", None)
@@ -387,15 +445,15 @@ def test_another_change_a_restart_of_the_server_or_a_crash_does_not_start_it(sho
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("way", ["rollback", "no backup", "not required"])
-def test_there_are_ways_out_without_the_required_backup(shop: Shop, way: str) -> None:
+@pytest.mark.parametrize("way", ["rollback", "no backup", "turned off"])
+def test_there_are_ways_out_without_the_backup(shop: Shop, way: str) -> None:
     fail_backup(shop, **MIGRATION)
     if way == "rollback":
         shop.ask(RollBackStack(stack="shop"))
     elif way == "no backup":
         shop.deploy(0, **MIGRATION)
     else:
-        shop.deploy(**MIGRATION | {"backup": {}})
+        shop.deploy(**MIGRATION | {"backup": {"before_release": False}})
     assert shop.finish()["state"] == "succeeded"
     assert shop.images() == (OLD if way == "rollback" else NEW)
 
@@ -411,7 +469,7 @@ def test_a_required_backup_may_pause_for_longer_but_has_its_time_limit(shop: Sho
 
 @pytest.mark.slow
 def test_scaling_does_not_retry_a_release_that_lacks_its_backup(shop: Shop) -> None:
-    fail_backup(shop, **REQUIRED, web={"image": "web:2"})
+    fail_backup(shop, web={"image": "web:2"})
     shop.engine.volumes.repositories.problem = ""
     shop.ask(ChangeService(service="shop_web", body={"replicas": 2}, is_patch=True))
     shop.run(15)
@@ -432,9 +490,9 @@ def test_retrying_one_service_after_the_other_keeps_the_backup_from_before_the_m
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", [{"backup": {}}, {"within_s": 0}], ids=["not required", "skipped"])
+@pytest.mark.parametrize("first", [{"backup": {"before_release": False}}, {"within_s": 0}], ids=["off", "skipped"])
 def test_a_migration_that_has_failed_without_a_backup_needs_one_to_run_again(shop: Shop, first: Any) -> None:
-    broken = REQUIRED | {"migrate": job("migrate:2", exit_code=1)}
+    broken = {"migrate": job("migrate:2", exit_code=1)}
     shop.engine.volumes.repositories.problem = "connection refused"
     shop.release(**broken | first)
     for _ in range(2):
