@@ -1,4 +1,4 @@
-"""A real server with a writer, its volumes and their restic repositories, for the campaign of backups."""
+"""A real server with writers, their volumes and their restic repositories, for the campaign of backups."""
 
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from backup_histories import CLUSTER, BackupHistory, DrawnVolume
+from backup_histories import CLUSTER, DATABASE, BackupHistory, DrawnVolume
 from engine_case import ask_engine
 from restic_case import PASSWORD, RESTIC, repository_in, restic
+from sqlite_services import describe_writers
+from sqlite_writer import ACKNOWLEDGED, read_acknowledged
 from waiting import attempts, until
 from yard_process import RUN, Reply, YardProcess, free_base, send
 
@@ -37,8 +39,8 @@ for volume in *; do echo "$0" >"$volume/release"; done
 while :; do count 1; read -r -t 0.04 _ <&3; done
 """
 """Raises the counters of each volume one after the other. After a start, it first completes the interrupted turn."""
-RESTING = "".join(f"{number}\n" for number in range(1, 5001))
-Files = dict[str, str]
+RESTING = "".join(f"{number}\n" for number in range(1, 5001)).encode()
+Files = dict[str, bytes]
 
 
 @contextmanager
@@ -52,7 +54,7 @@ def _small_disk(folder: Path, size: str) -> Iterator[Path]:
 
 
 class BackedUpShop(ExitStack):
-    """Runs the writer on the Docker at this URL, or else as a process. The server is the `run.py` of the checkout in
+    """Runs the writers on the Docker at this URL, or else as processes. The server is the `run.py` of the checkout in
     RAFTYARD_CHECKOUT, if that is set, so that earlier versions can be tried."""
 
     def __init__(self, folder: Path, history: BackupHistory, docker: str) -> None:
@@ -63,7 +65,7 @@ class BackedUpShop(ExitStack):
         self._engine = EngineApi(docker) if docker else None
         # A local copy leaves 256 MiB free. Docker's copies are on the disk of its engine.
         self._disk = self.enter_context(_small_disk(folder / "server", "2g" if history.has_room else "250m"))
-        disks = [self.enter_context(_small_disk(folder / f"disk-{number}", "8m")) for number in range(2)]
+        disks = [self.enter_context(_small_disk(folder / f"disk-{number}", "32m")) for number in range(2)]
         self.repositories = [repository_in(disk) for disk in disks]
         for repository in self.repositories:
             restic(repository, "forget", "latest", "--prune")
@@ -102,25 +104,31 @@ class BackedUpShop(ExitStack):
     def read(self, path: str) -> Any:
         return until(lambda: (reply := self.call("GET", path)).status == 200 and reply.body)
 
-    def deploy(self, password: str = PASSWORD) -> None:
+    def deploy(self, password: str = PASSWORD, *, skips_backup: bool = False) -> None:
         writer = {
             "command": ["sh" if self.docker else "bash", "-c", WRITER, str(self.release)],
             "environment": {"FIFO": "/tmp/fifo" if self.docker else str(self._disk / "fifo")},
-            "volumes": [f"{name}:/volumes/{name}" for name in self.volumes],
+            "volumes": [f"{name}:/volumes/{name}" for name in self.volumes if name != DATABASE],
             "stop_grace_period": "0s",
         }
         if self.docker:
             # Pauses wait for the check that is running, and therefore often begin at the same time.
             writer |= {"image": "busybox:1", "healthcheck": {"test": "sleep 0.7", "interval": "0.1s"}}
         volumes = {name: self._describe_volume(volume, password) for name, volume in self.volumes.items()}
-        document = {"services": {"writer": writer}, "volumes": volumes}
+        services = {"writer": writer}
+        if self.history.database is not None:
+            services |= describe_writers(self.history.database, self.release, self.docker)
+            volumes[DATABASE]["x-raftyard"]["shared"] = self.history.database.layout == "shared"
+        document = {"services": services, "volumes": volumes}
+        path = "/stacks/shop?backup_within_s=0" if skips_backup else "/stacks/shop"
         # A busy server may not answer in time, and a deployment can be repeated.
-        reply = until(lambda: (reply := self.call("PUT", "/stacks/shop", document)).status < 500 and reply)
+        reply = until(lambda: (reply := self.call("PUT", path, document)).status < 500 and reply)
         assert reply.status < 300, reply
 
     def _describe_volume(self, volume: DrawnVolume, password: str) -> dict[str, Any]:
         backup: dict[str, Any] = {"to": str(self.repository_of(volume.name)), "password": password}
-        backup["pause"] = volume.pause
+        if volume.pause is not None:
+            backup["pause"] = volume.pause
         if volume.keep_last:
             backup["keep"] = {"last": volume.keep_last}
         if volume.has_before:
@@ -133,7 +141,7 @@ class BackedUpShop(ExitStack):
     def describe_backups(self, volume: str) -> dict[str, Any]:
         return self.read(f"/volumes/{volume}/backups")
 
-    # -- the writer
+    # -- the writers
 
     def read_live_file(self, volume: str, name: str) -> str:
         if self._engine is None:
@@ -142,8 +150,17 @@ class BackedUpShop(ExitStack):
             with self._engine.client() as client:
                 folder = Path(client.info()["DockerRootDir"], "volumes", volume, "_data")
         with suppress(FileNotFoundError):
-            return (folder / name).read_text().strip()
+            return (folder / name).read_text()
         return ""
+
+    def is_released(self, volume: str) -> bool:
+        """Check whether all writers of a volume have started with the current release."""
+        files = [f"release-{name}" for name in self.history.database.writers] if volume == DATABASE else ["release"]
+        return all(self.read_live_file(volume, file).strip() == str(self.release) for file in files)
+
+    def list_acknowledged(self) -> set[str]:
+        """List the transfers that the writers of the database have acknowledged."""
+        return read_acknowledged(self.read_live_file(DATABASE, ACKNOWLEDGED))
 
     def is_paused(self) -> bool:
         if self._engine is None:
@@ -175,7 +192,7 @@ class BackedUpShop(ExitStack):
             words += [snapshot, "--target", target]
             if subprocess.run(words, env={"RESTIC_PASSWORD": PASSWORD}, capture_output=True).returncode:
                 return None
-            return {file.name: file.read_text() for file in Path(target).rglob("*") if file.is_file()}
+            return {file.name: file.read_bytes() for file in Path(target).rglob("*") if file.is_file()}
 
 
 def _find_program() -> dict[str, Any]:

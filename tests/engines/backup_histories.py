@@ -1,4 +1,4 @@
-"""Draws the histories of the campaign of backups. A history only depends on its seed and on this file."""
+"""Draws the histories of the campaign of backups. A history only depends on its seed, its kind and this file."""
 
 from __future__ import annotations
 
@@ -6,20 +6,34 @@ from random import Random
 from typing import NamedTuple
 
 CLUSTER = "raftyard:cluster"
+DATABASE = "shop_db"
 ROUNDS = 2
 BEGINNINGS = ("backups", "backups", "backups", "release", "restore")
 INTERRUPTIONS = ("", "", "kill", "kill", "cancel", "restart", "release", "restore", "cluster", "password", "keep")
 MISHAPS = ("", "", "", "", "full disk", "lost pack", "lost pack", "lost index")
+LAYOUTS = {"processes": ("alone", "alone", "shared"), "docker": ("alone", "shared", "nested", "nested")}
 
 
 class DrawnVolume(NamedTuple):
-    """A volume of the writer. `keep_last` is 0 if all backups are kept."""
+    """A volume with backups. `pause` is None if the file does not mention it. `keep_last` is 0 if all are kept."""
 
     name: str
     repository: int
-    pause: bool
+    pause: bool | None
     keep_last: int
     has_before: bool
+
+
+class DrawnDatabase(NamedTuple):
+    """SQLite in the volume DATABASE, which has the default pause. In the layout `shared`, two services write to it. In
+    the layout `nested`, it is in an anonymous volume that the image declares below the mount."""
+
+    journal: str
+    layout: str
+
+    @property
+    def writers(self) -> tuple[str, ...]:
+        return ("till", "kiosk") if self.layout == "shared" else ("till",)
 
 
 class BackupRound(NamedTuple):
@@ -42,19 +56,27 @@ class BackupHistory(NamedTuple):
     cluster_repository: int | None
     is_mistyped: bool
     has_room: bool
+    database: DrawnDatabase | None
     rounds: tuple[BackupRound, ...]
 
 
-def draw_history(seed: int) -> BackupHistory:
+def draw_history(seed: int, kind: str) -> BackupHistory:
+    """Draw a history for `processes`, for `docker`, or for processes with `no-room` for local copies. The last kind has
+    no database, because a volume is then only paused on request."""
     random = Random(seed)
     volumes = tuple(_draw_volume(random, f"shop_{letter}") for letter in "abc"[: random.choice((1, 2, 2, 3))])
-    return BackupHistory(
-        volumes=volumes,
-        cluster_repository=random.choice((None, 0, volumes[0].repository, volumes[-1].repository)),
-        is_mistyped=random.random() < 0.2,
-        has_room=random.random() < 0.7,
-        rounds=tuple(_draw_round(random, volumes) for _ in range(ROUNDS)),
-    )
+    cluster_repository = random.choice((None, 0, volumes[0].repository, volumes[-1].repository))
+    is_mistyped = random.random() < 0.2
+    journal = "wal" if random.random() < 0.5 else "delete"
+    rounds = tuple(_draw_round(random, volumes) for _ in range(ROUNDS))
+    if kind == "no-room":
+        return BackupHistory(volumes, cluster_repository, is_mistyped, has_room=False, database=None, rounds=rounds)
+
+    volume = _draw_volume(random, DATABASE)._replace(pause=None, has_before=False)
+    rounds = tuple(round._replace(volume=volume) if random.random() < 0.5 else round for round in rounds)
+    volumes = (*volumes, volume)
+    database = DrawnDatabase(journal=journal, layout=random.choice(LAYOUTS[kind]))
+    return BackupHistory(volumes, cluster_repository, is_mistyped, has_room=True, database=database, rounds=rounds)
 
 
 def _draw_volume(random: Random, name: str) -> DrawnVolume:

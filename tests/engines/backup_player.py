@@ -9,7 +9,7 @@ from http.client import HTTPException
 from pathlib import Path
 
 from backed_up_shop import BackedUpShop
-from backup_histories import CLUSTER, BackupRound
+from backup_histories import CLUSTER, DATABASE, BackupRound
 from backup_promises import BackupPromises
 from restic_case import PASSWORD, restic
 from waiting import until
@@ -35,12 +35,15 @@ class BackupPlayer:
         shop.deploy()
         self._await_quiet()
         self._back_up_calmly()
+        self._promises.check_latest()
         for round in shop.history.rounds:
             print(round)
             self._play_round(round)
         print("the end")
         self._back_up_calmly()
         self._forget_damaged_backups()
+        if shop.history.database is not None:
+            self._restore_database()
         self._promises.check_tidiness()
 
     def _play_round(self, round: BackupRound) -> None:
@@ -50,6 +53,7 @@ class BackupPlayer:
             _fill_disk(filler, spare_bytes=round.choice % 8 * 4096)
         elif round.mishap:
             self._lose_file(round, repository)
+        self._note_acknowledged()
         known = shop.list_snapshot_files()
         if round.with_cluster:
             self._act("cluster", round)
@@ -75,7 +79,7 @@ class BackupPlayer:
             shop.deploy()
         elif action == "restore":
             ids = [backup["id"] for backup in shop.describe_backups(name)["results"]]
-            shop.call("POST", f"/volumes/{name}/restore", {"snapshot": ids[round.choice % len(ids)]})
+            self._restore(name, ids[round.choice % len(ids)])
         elif action == "cancel":
             shop.call("DELETE", f"/volumes/{name}/job")
         elif action == "restart":
@@ -93,6 +97,27 @@ class BackupPlayer:
     def _back_up(self, *names: str) -> None:
         for name in names:
             self._shop.call("POST", f"/volumes/{name}/backups")
+
+    def _restore(self, name: str, id: str) -> None:
+        self._promises.note_restore(name, id)
+        self._shop.call("POST", f"/volumes/{name}/restore", {"snapshot": id})
+
+    def _restore_database(self) -> None:
+        """Restore the newest backup of the database, which has been written to since."""
+        backups = self._shop.describe_backups(DATABASE)["results"]
+        id = backups[0]["id"]
+        earlier = self._shop.list_acknowledged()
+        self._promises.check_writing()
+        later = self._shop.list_acknowledged() - earlier
+        self._note_acknowledged()
+        self._restore(DATABASE, id)
+        self._await_quiet()
+        self._promises.check_restored(id, later)
+
+    def _note_acknowledged(self) -> None:
+        transfers = self._shop.list_acknowledged()
+        until(self._is_quiet, MAX_ROUND_S)  # The backup that follows a restore may have begun before they were read.
+        self._promises.note_acknowledged(transfers)
 
     def _back_up_cluster(self) -> None:
         if self._shop.history.cluster_repository is not None:
@@ -129,6 +154,7 @@ class BackupPlayer:
         files = sorted(repository.glob(pattern), key=lambda file: file.stat().st_mtime_ns)
         files[round.choice % len(files)].unlink()
         self._promises.note_loss(repository)
+        self._note_acknowledged()
         if self._shop.history.cluster_repository == round.volume.repository:
             self._back_up_cluster()
         else:
@@ -149,23 +175,34 @@ class BackupPlayer:
 
     def _is_quiet(self) -> bool:
         shop, is_quiet = self._shop, True
+        self._promises.check_starts()
         for name in shop.volumes:
-            is_released = shop.read_live_file(name, "release") == str(shop.release)
+            is_released = shop.is_released(name)
             backups = shop.describe_backups(name)
             self._promises.note_backups(name, backups["results"])
             is_quiet &= is_released and not backups["under_way"]
         return is_quiet
 
+    def _has_settled(self) -> bool:
+        """Check whether things are quiet. A release that lacks its backup is repeated without one."""
+        if self._is_quiet():
+            return True
+        if any(problem["kind"] == "version-held" for problem in self._shop.list_problems()):
+            print("the release does without its backup")
+            self._shop.deploy(skips_backup=True)
+        return False
+
     def _await_quiet(self) -> list[str]:
-        """Wait until the writer runs, and no job is under way. Returns the results of the cluster's backups."""
+        """Wait until the writers run, and no job is under way. Returns the results of the cluster's backups."""
         results = [backup.result() for backup in self._cluster_backups]
         self._cluster_backups = []
         try:
-            until(self._is_quiet, MAX_ROUND_S)
+            until(self._has_settled, MAX_ROUND_S)
             self._promises.check_writing()
             until(self._is_quiet, MAX_ROUND_S)  # A restore is followed by a backup once the writer runs.
-        except AssertionError:
-            raise AssertionError(f"things do not become quiet: {self._shop.list_problems()}") from None
+        except AssertionError as error:
+            error.add_note(f"The status says {self._shop.list_problems()}")
+            raise
         return results
 
     def _check_nothing_has_failed(self, cluster_problems: list[str]) -> None:
@@ -178,6 +215,7 @@ class BackupPlayer:
 
     def _back_up_calmly(self) -> None:
         """Back up all volumes at once, and then the cluster, whose lock would postpone the deletion of old backups."""
+        self._note_acknowledged()
         self._back_up(*self._shop.volumes)
         self._await_quiet()
         self._back_up_cluster()

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import json
+import sqlite3
+from contextlib import closing
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from backed_up_shop import COUNTERS, RESTING, BackedUpShop, Files
-from backup_histories import CLUSTER
+from backup_histories import CLUSTER, DATABASE
 from restic_case import restic
+from sqlite_services import FILE
+from sqlite_writer import ACKNOWLEDGED, FAULT, find_fault, read_acknowledged
 from waiting import attempts, until
 
 LASTING = ("volume-restored", "restore-failed", "no-cluster-backup")
@@ -23,6 +28,24 @@ class BackupPromises:
         """The IDs of the successful backups, by volume."""
         self._before_loss: dict[Path, set[str]] = {}
         """For each repository that has lost a file, its backups at that time."""
+        self._acknowledged: set[str] = set()
+        """The transfers that every new backup of the database must have."""
+        self._expected: dict[str, set[str]] = {}
+        """The same for each earlier snapshot."""
+
+    def note_acknowledged(self, transfers: set[str]) -> None:
+        """Expect these transfers in all later backups. No backup may be under way."""
+        for file in self._shop.list_snapshot_files():
+            self._expected.setdefault(file.name[:8], self._acknowledged)
+        self._acknowledged = transfers
+
+    def note_restore(self, name: str, id: str) -> None:
+        """Allow later backups to lack what this one may lack."""
+        if name == DATABASE:
+            self._acknowledged = self._acknowledged & self._list_expected(id)
+
+    def _list_expected(self, id: str) -> set[str]:
+        return self._expected.get(id, self._acknowledged)
 
     def note_backups(self, name: str, backups: list[dict]) -> None:
         self._reported[name] |= {backup["id"] for backup in backups}
@@ -72,6 +95,9 @@ class BackupPromises:
                 damaged.append(id)
             else:
                 self._check_files(name, id, files)
+                if name == DATABASE:
+                    lost = self._list_expected(id) - read_acknowledged(files[ACKNOWLEDGED].decode())
+                    assert not lost, f"{id} of {name} lacks {len(lost)} transfers from before the backup"
         return damaged
 
     def _check_kept(self, name: str, stored: set[str]) -> None:
@@ -85,7 +111,12 @@ class BackupPromises:
         if name == CLUSTER:
             assert json.loads(files.get("cluster.json", "{}")).get("states"), f"{id} of {name} has {[*files]}"
             return
-        counters = [files.get(str(number), "") for number in range(COUNTERS)]
+        if name == DATABASE:
+            assert FILE in files, f"{id} of {name} has no database: {sorted(files)}"
+            fault = _check_database(files)
+            assert not fault, f"{id} of {name} is damaged: {fault}"
+            return
+        counters = [files.get(str(number), b"") for number in range(COUNTERS)]
         assert files.get("resting") == RESTING and all(counters), f"{id} of {name} is incomplete: {sorted(files)}"
         if self._shop.volumes[name].pause:
             values = [*map(int, counters)]
@@ -108,6 +139,30 @@ class BackupPromises:
         name = next(iter(self._shop.volumes))
         count = self._shop.read_live_file(name, "0")
         until(lambda: self._shop.read_live_file(name, "0") != count)
+        if (database := self._shop.history.database) is None:
+            return
+        earlier = self._shop.list_acknowledged()
+
+        def have_all_written() -> bool:
+            self.check_starts()
+            return {id.split()[0] for id in self._shop.list_acknowledged() - earlier} == {*database.writers}
+
+        until(have_all_written)
+
+    def check_starts(self) -> None:
+        """The writers of the database have found it intact at each start, also after a restore."""
+        fault = self._shop.read_live_file(DATABASE, FAULT)
+        assert not fault, f"a writer has started with a damaged database: {fault}"
+
+    def check_restored(self, id: str, later: set[str]) -> None:
+        """The database is back at this backup, and the `later` transfers are in the backup of the replaced data."""
+        live = self._shop.list_acknowledged()
+        assert self._list_expected(id) <= live, f"the restore of {id} has lost transfers from before that backup"
+        assert later and not later & live, f"the restore of {id} has kept {len(later & live)} later transfers"
+        assert not self._list_damaged(DATABASE)
+        newer = [self._shop.download(DATABASE, id) for id in self._reported[DATABASE] - self._expected.keys()]
+        kept = [read_acknowledged(files[ACKNOWLEDGED].decode()) for files in newer if files is not None]
+        assert any(later <= transfers for transfers in kept), "no backup has the replaced data"
 
     def check_tidiness(self) -> None:
         """No local copy and no unfinished snapshot is left, and no problem outlasts its cause."""
@@ -122,3 +177,12 @@ class BackupPromises:
             hosts = [f"--host={name}" for name in self._shop.volumes]
             unfinished = json.loads(restic(repository, "snapshots", "--no-lock", "--json", "--tag=unfinished", *hosts))
             assert not unfinished, f"unfinished snapshots are left: {unfinished}"
+
+
+def _check_database(files: Files) -> str:
+    """Open the database in a snapshot, together with its journal, and return its fault."""
+    with TemporaryDirectory() as folder:
+        for name, content in files.items():
+            Path(folder, name).write_bytes(content)
+        with closing(sqlite3.connect(Path(folder, FILE), autocommit=True)) as database:
+            return find_fault(database, folder)

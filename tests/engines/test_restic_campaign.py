@@ -1,7 +1,7 @@
 """Backups overlap with each other, and with releases, restores, changed settings, a killed server, a full disk and lost
-files. The server and restic are real. `backup_promises.py` says what has to hold.
+files. The server, restic and SQLite are real. `backup_promises.py` says what has to hold.
 
-RAFTYARD_SEED is the first seed of the longer runs. With RAFTYARD_CAMPAIGN=full, they have 200 seeds.
+RAFTYARD_SEED is the first seed of the longer runs. With RAFTYARD_CAMPAIGN=full, 200 of them have a database.
 """
 
 import os
@@ -24,17 +24,17 @@ pytestmark = [
 
 FIRST = int(os.environ.get("RAFTYARD_SEED", "1"))
 IN_CI = [("processes", 1544), ("docker", 920)]
-"""The first has a killed server, and a loss that the backup of the cluster finds. The second has two repositories,
-whose backups pause the same container. In neither does a job have to wait for a lock."""
-WITH_PROCESSES = [("processes", FIRST + number) for number in range(170 if IS_FULL else 20)]
-WITH_DOCKER = [("docker", FIRST + 170 + number) for number in range(30 if IS_FULL else 6)]
-LONGER = [pytest.param(*case, marks=pytest.mark.release("backups")) for case in (*WITH_PROCESSES, *WITH_DOCKER)]
+"""The first has a killed server, a loss that the backup of the cluster finds, and a shared database. The second has two
+repositories, whose backups pause the same container, and a nested database. No job has to wait for a lock."""
+COUNTS = {"processes": 150, "docker": 50, "no-room": 30} if IS_FULL else {"processes": 14, "docker": 6, "no-room": 6}
+KINDS = [kind for kind, count in COUNTS.items() for _ in range(count)]
+LONGER = [pytest.param(kind, seed, marks=pytest.mark.release("backups")) for seed, kind in enumerate(KINDS, FIRST)]
 
 
 @pytest.mark.parametrize(("kind", "seed"), [*[pytest.param(*case, id=f"{case[0]}-ci") for case in IN_CI], *LONGER])
 def test_every_success_of_a_backup_is_true(kind: str, seed: int) -> None:
     docker = engine_socket("docker")  # Its namespaces also hold the disks that this mounts.
-    history = draw_history(seed)
+    history = draw_history(seed, kind)
     print(history._replace(rounds=()))
     with (
         # The engines of .ci/newest-engines only see new mounts in their own folder.

@@ -161,6 +161,9 @@ def test_redis_has_saved_or_its_user_is_told(tmp_path: Path, to: Path, command: 
             assert ask("set order kettle") == "OK"
             server.run("raftyard volume restore shop_data --accept-loss")
             until(lambda: ask("get order") == "teapot")
+        else:
+            (server.folder / "compose.yaml").write_text(REDIS.replace("COMMAND", command.replace("exec", "true; exec")))
+            assert "shop_data was backed up first" in server.run("raftyard up --yes")
 
 
 def test_a_project_at_another_path_waits_for_its_uploads_and_ci_needs_no_password(tmp_path: Path, to: Path) -> None:

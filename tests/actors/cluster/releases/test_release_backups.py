@@ -26,6 +26,7 @@ from raftyard.actors.requests import (
     RollBackStack,
 )
 from raftyard.actors.rollouts.waiting import poll_rollout
+from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 from raftyard.actors.state.machine import ClusterState
 
 SLOW_S = 8
@@ -223,7 +224,7 @@ def test_a_backup_on_a_host_whose_engine_is_away_fails_the_release(shop: Shop) -
     shop.slow_down(seconds=1_000)
     shop.deploy(web={"image": "web:2"})
     shop.run(2)
-    shop.engine.faults.is_away = True
+    shop.engine.faults = EngineFaults(is_away=True)
     shop.until(lambda: not shop.state().backup_waits, 120, step_s=1)
     assert shop.state().find_halt("shop_web").kind == "no-backup"
 
