@@ -63,7 +63,7 @@ class Controllers:
         planner = self.add(Planner(term, self.nodes, self.spreader, self.standbys, self.usage, images, room))
         self.autoscaler = self.add(Autoscaler(term, self.usage))
         self.cron = self.add(Cron(term))
-        self.backups = self.add(VolumeBackups(term))
+        self.backups = self.add(VolumeBackups(term, self.nodes.outages))
         self.add(ProgressEvents(term))
         self.spare_images = self.add(SpareImages(term, self.nodes))
         self.add(Assigner(term, planner, reports, images, self.spare_images, self._collect_jobs))

@@ -153,7 +153,7 @@ def test_a_placeholder_that_restic_has_read_never_becomes_a_backup(volume: Volum
 
 def test_a_release_ends_a_copy_that_takes_too_long(volume: Volume, sleeper, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(commands, "PAUSED_FOR_RELEASE", commands.PAUSED._replace(ends_itself_s=0.001))
-    with pytest.raises(EngineRefused, match="^it would have paused its services for more than 5 s$"):
+    with pytest.raises(EngineRefused, match="^it would have paused its services for more than 5 s; .*required"):
         volume.run("backup", pause=True, release=7)
     assert (sleeper() != "T", len(volume.run("list"))) == (True, 1)
 

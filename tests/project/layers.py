@@ -35,7 +35,7 @@ FREE_CHOICES = """
     releases.choice  releases.doubts  releases.repairs  releases.plans  releases.wording
     specs.service_data  specs.databases.files  specs.databases.images  specs.older_updates.shared_databases
     services.starts.first_starts  releases.listing  releases.departure_choice  releases.exclusive_resources
-    specs.databases.backups  specs.databases.commands  releases.backup_choice  admission
+    specs.databases.backups  specs.databases.commands  releases.backup_choice  admission  volumes.backup_users
 """
 ONLY_ANSWER = ("queries/", "services/volume_sharing.py", "tasks/assignments.py")
 """The last two only use databases for the assignments of hosts, which are not part of the state."""

@@ -63,10 +63,10 @@ def _gather_backup_facts(source: Source, name: str, log_index: int, *, with_undo
     lacks_backup = source.state.lacks_release_backup(subject)
     facts = BackupFacts(own=describe_backups(source, newest) if is_own or wait or lacks_backup else [], undoing=[])
     if wait is not None and source.loop is not None:
-        stuck = source.loop.controllers.backups.find_stuck_volumes()
+        stalls = source.loop.controllers.backups.find_stalls()
         for view in facts["own"]:
             if view["state"] in ("due", "running"):
-                view["is_progressing"] = is_progressing(source.state, view["volume"], stuck)
+                view["is_progressing"] = is_progressing(source.state, view["volume"], stalls)
     if lacks_backup:
         facts["has_failed_release"] = True
     if with_undoing and newest.restores is None:

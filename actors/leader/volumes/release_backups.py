@@ -1,12 +1,12 @@
 """Decides the next step for a release that waits for its backups (`state/releases/backups.py`).
 
 The release begins once every endangered volume has its backup. It fails as soon as one of them has failed or is stuck.
-In this file, `stuck` says by volume why its job, or the job ahead of it, makes no progress.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 from ...state.machine import ClusterState
 from ...state.tables.releases import Subject
@@ -21,8 +21,16 @@ MAX_LOOKUP_S = 150.0
 """For how long it waits for hosts to look up images. An image that they find later begins another wait."""
 
 
+class Stall(NamedTuple):
+    """Why a volume's job, or the job ahead of it, makes no progress."""
+
+    reason: str
+    has_own_limit: bool = False
+    """The progress of a dump cannot be measured, so only its own time limit ends it."""
+
+
 def decide_step(
-    state: ClusterState, subject: Subject, wait: BackupWait, now_ms: int, stuck: Mapping[str, str]
+    state: ClusterState, subject: Subject, wait: BackupWait, now_ms: int, stalls: Mapping[str, Stall]
 ) -> DecideReleaseBackups | None:
     """Decide the next step for a release's backups, or return None if there is nothing to do but wait. `now_ms` is on
     the cluster clock."""
@@ -54,7 +62,7 @@ def decide_step(
     elif any(backup.state == "failed" for backup in missing):
         problem = "the backup of another volume has failed"
     elif not is_patient:
-        problem = _describe_stuck_job(state, missing, stuck)
+        problem = _describe_stall(missing, stalls)
     has_failed = bool(missing and problem)
     awaits_image = waited_s < MAX_LOOKUP_S and _may_find_image(state, wait)
     is_done = all(backup.has_ended for backup in backups.values()) and not awaits_image
@@ -74,23 +82,17 @@ def decide_step(
     )
 
 
-def is_progressing(state: ClusterState, volume: str, stuck: Mapping[str, str]) -> bool:
+def is_progressing(state: ClusterState, volume: str, stalls: Mapping[str, Stall]) -> bool:
     """Check whether a volume's backup is making progress, or waits for another job that does."""
-    job = _find_job(state, volume)
-    return job is not None and volume not in stuck and not _is_on_broken_host(state, job)
+    return _find_job(state, volume) is not None and volume not in stalls
 
 
-def _describe_stuck_job(state: ClusterState, backups: Iterable[ReleaseBackup], stuck: Mapping[str, str]) -> str:
+def _describe_stall(backups: Iterable[ReleaseBackup], stalls: Mapping[str, Stall]) -> str:
     """Say why these backups are given up, or return an empty string if they may still end."""
     for backup in backups:
-        job = _find_job(state, backup.volume)
-        if job is None:
-            continue
-        if _is_on_broken_host(state, job):  # It may not even report that the job is stuck.
-            return f"the host of {backup.volume} is down or broken"
-        # The progress of a dump cannot be measured, so only its own time limit ends it.
-        if backup.volume in stuck and job.step != "before":
-            return f"it got stuck at {backup.volume}: {stuck[backup.volume]}"
+        stall = stalls.get(backup.volume)
+        if stall is not None and not stall.has_own_limit:
+            return f"it got stuck at {backup.volume}: {stall.reason}"
     return ""
 
 
@@ -132,8 +134,3 @@ def _may_find_image(state: ClusterState, wait: BackupWait) -> bool:
 def _find_job(state: ClusterState, volume: str) -> BackupJob | None:
     record = state.volumes.backups().get(volume)
     return None if record is None else record.job
-
-
-def _is_on_broken_host(state: ClusterState, job: BackupJob) -> bool:
-    nodes = state.node_table()
-    return not nodes.count(nodes.using(job.engine) & nodes.ready & ~nodes.with_health("broken"))

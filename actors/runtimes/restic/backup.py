@@ -131,7 +131,8 @@ def _run_paused(repository: Repository, command: Callable[[Limit], Result]) -> R
         void_snapshot(repository, output.saved_id(result))
         reason = repository.task.control.no_copy_reason
         cause = f", because it could not make a local copy: {reason}" if reason else ""
-        raise EngineRefused(f"it would have paused its services for more than 5 s{cause}")
+        advice = "`before_release: required` permits that"
+        raise EngineRefused(f"it would have paused its services for more than 5 s{cause}; {advice}")
     return result
 
 
