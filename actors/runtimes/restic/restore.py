@@ -112,9 +112,9 @@ def _fetch(repository: Repository, free_mib: int) -> None:
         _save_present_data(repository, "a partial backup only replaces data that has a backup")
     elif not task.accepts_loss:
         _save_present_data(repository, "to replace it without a backup, add --accept-loss")
-    downloads = {heir.directory: (stored.directory, "--include", stored.directory) for stored, heir in heirs.items()}
+    downloads = {heir.directory: [stored.directory, "--include", stored.directory] for stored, heir in heirs.items()}
     others = ("--exclude", NESTED) if read_directories(backup.paths) else ()
-    downloads[repository.place.data] = backup.paths[0], *others
+    downloads[repository.place.data] = [backup.paths[0], *others]
     for directory, words in downloads.items():
         result = repository.script(_STEPS, "the download", directory, "download", backup.id, *words, *options)
         repository.checked(result)
