@@ -417,7 +417,8 @@ KINDS: Mapping[str, Kind] = {
         severity="error",
         sentence="{service} cannot start: the volume {volume} had data, but no longer exists on {node}.",
         reason="It was deleted outside of Raftyard, for example by `docker volume prune`. To put its data back, scale "
-        "{service} to 0 first. To start empty, run `raftyard volume use {volume} {node} --accept-loss`.",
+        "{service} to 0 first. An anonymous volume returns with the backup of a volume above it. "
+        "To start empty, run `raftyard volume use {volume} {node} --accept-loss`.",
         command="raftyard volume inspect {volume}",
         fails_after_s=0,
     ),
@@ -622,7 +623,8 @@ KINDS: Mapping[str, Kind] = {
     "backup-incomplete": Kind(
         severity="warning",
         sentence="The last backup of {volume} lacks {paths}, which is in an anonymous volume.",
-        reason="Raftyard 0.9 and earlier leave out such volumes. Back it up again once all hosts are upgraded.",
+        reason="Either Raftyard 0.9 or earlier has made it, or that volume did not exist. Back it up again once all "
+        "hosts are upgraded, and {service} runs.",
         command="raftyard volume backup {volume}",
         about="{service} {volume}",
     ),

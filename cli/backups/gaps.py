@@ -29,12 +29,15 @@ def list_gaps(states: Mapping[str, ClusterState], local_images: Collection[str])
     may be in no registry, even if they have a digest."""
     gaps = []
     for cluster, state in states.items():
+        enclosed = state.volumes.enclosed_services()
         for service in state.service_table():
             image, pinned = service.spec.image, pinned_image(service)
             if image and is_local_image(pinned, service.spec):
                 gaps.append(Gap(f"the image {image}, which no registry has", _BUILD))
             elif pinned in local_images:
                 gaps.append(Gap(f"the image {image}, if you have not pushed it", f"if it cannot be pulled, {_BUILD}"))
+            if has_anonymous_volumes(service.spec, service.owner) and service.name not in enclosed:
+                gaps.append(Gap(f"the anonymous volumes of {service.name}", "they start empty"))
             gaps += _find_data_gaps(cluster, state, service)
     return list(dict.fromkeys(gaps))
 
@@ -47,8 +50,6 @@ def start_without_backup(cluster: str, state: ClusterState, volume: str) -> str:
 
 def _find_data_gaps(cluster: str, state: ClusterState, service: Service) -> Iterator[Gap]:
     spec, backed_up = service.spec, [volume.volume for volume in state.volumes.backed_up()]
-    if has_anonymous_volumes(spec, service.owner):
-        yield Gap(f"the anonymous volumes of {service.name}", "they start empty")
     for mount in spec.volumes:
         if mount.type not in ("bind", "volume") or not mount.source or mount.driver_opts.get("type") == "tmpfs":
             continue

@@ -59,7 +59,7 @@ def _describe_schedule(name: str, backups: Answer, *, has_settings: bool) -> str
 def _list_warnings(shown: Answer) -> Iterator[str]:
     """Yield what was wrong with the last backup, although it was stored."""
     if shown["results"] and (lacks := shown["results"][0].get("lacks")):
-        yield f"The last backup is incomplete: it lacks {some(lacks, 'path')}. Make another one."
+        yield f"The last backup is incomplete: it lacks {some(lacks, 'path')}. `raftyard status` says what to do."
     last: Answer = shown["results"][0] if shown["results"] else {}
     if last.get("is_unsaved"):
         yield "Redis could not be made to save before the last backup. `raftyard status` says what to set."

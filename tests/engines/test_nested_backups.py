@@ -12,6 +12,7 @@ from raftyard.actors.runtimes.containers.access.policy import Policy
 from raftyard.actors.runtimes.containers.runtime import DockerRuntime
 from raftyard.actors.runtimes.interface import EngineConflict, EngineRefused
 from raftyard.actors.runtimes.restic import restore
+from raftyard.actors.state.specs.backups import Keep
 from raftyard.actors.state.specs.containers import Mount
 from raftyard.actors.state.values.volume_backups import AnonymousPath, ReplicaMount
 
@@ -44,6 +45,9 @@ class Shop:
 
     def lose_data(self) -> None:
         self._containers.volumes.remove("shop_data")
+        self.lose_anonymous_volume()
+
+    def lose_anonymous_volume(self) -> None:
         self._containers.volumes.remove_unused(tuple(volume.name for volume in self._containers.volumes.unused()))
 
     def carry_out(self, kind: str, **settings):
@@ -68,6 +72,26 @@ def test_a_new_host_gets_the_anonymous_volume_even_for_a_renamed_service(shop: S
     shop.carry_out("restore", snapshot=made.id)
 
     assert shop.read() == ["first", "first", "first", "999"]
+
+
+@LONG
+def test_keep_spares_the_last_backup_before_the_anonymous_volume_was_created_again(shop: Shop) -> None:
+    shop.write("first")
+    first = shop.carry_out("backup")[-1]
+    shop.lose_anonymous_volume()
+    shop.write("second")
+    shop.carry_out("backup")
+
+    *earlier, _ = shop.carry_out("backup", keep=Keep(last=1))
+
+    assert earlier[1:] == [first]
+
+
+def test_a_backup_does_not_create_the_directory_of_a_repository_that_is_away(shop: Shop) -> None:
+    shop.to.rename(shop.to.with_name("away"))
+    with pytest.raises(EngineRefused, match="^the repository has disappeared"):
+        shop.carry_out("backup", is_first=False)
+    assert not shop.to.exists()
 
 
 @LONG

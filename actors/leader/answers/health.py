@@ -19,6 +19,7 @@ from ...problems.tokens import token_problems
 from ...problems.volumes import dropped_volume_problems, move_problems
 from ...responses import ProblemView
 from ...state.machine import ClusterState
+from ...state.specs.volumes import is_anonymous, slot_with
 from ..cluster_backups import cluster_backup_problems
 from ..volumes.backup_views import backup_problems, list_first_backups
 from .conditions import host_problems
@@ -97,8 +98,11 @@ def _count_served_domains(state: ClusterState) -> tuple[int, int]:
 def _count_volumes_with_backups(state: ClusterState) -> tuple[int, int]:
     used = [name for name, users in state.volumes.users(state.volume_table().known_volumes()).items() if users]
     records, configured = state.volumes.backups(), {volume.volume for volume in state.volumes.backed_up()}
-    newest = [records[name].newest for name in used if name in configured and name in records]
-    return sum(backup is not None and not (backup.lacks or backup.is_cut) for backup in newest), len(used)
+    newest = {name: records[name].newest for name in used if name in configured and name in records}
+    saved = {name for name, backup in newest.items() if backup is not None and not (backup.lacks or backup.is_cut)}
+    enclosed = [service for service, around in state.volumes.enclosed_services().items() if saved.issuperset(around)]
+    nested = [name for name in used if is_anonymous(name) and slot_with(name)[0] in enclosed]
+    return len(saved) + len(nested), len(used)
 
 
 def _describe_health(source: Source, _: Question) -> Value:

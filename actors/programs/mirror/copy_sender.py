@@ -91,7 +91,9 @@ class CopySender(Sender):
         inodes = set(_find_linked_inodes(self._source, changes))
         if self._linked:
             inodes |= self._linked.intersection(self._list_former_inodes(".", changes))
-        for path in self._before if inodes else ():
+        if not inodes:
+            return
+        for path in self._before:
             for name, (inode, _) in self._marks_before(path).items():
                 if inode in inodes:
                     add_path(changes, (*path.split("/")[1:], name))

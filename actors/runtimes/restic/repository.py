@@ -36,6 +36,9 @@ _NOTE = 'text=$1 && shift && echo "$text $(date +%FT%T.%N)" | restic backup --qu
 class NoRepository(EngineRefused):
     """The repository does not exist, and the task may not create it."""
 
+    def __init__(self) -> None:
+        super().__init__("the repository has disappeared; mount it again, or create it with `restic init`")
+
 
 def environment(task: BackupTask, repository: str) -> dict[str, str]:
     """Return the environment of all commands. Passwords are only passed this way, so that no process list shows
@@ -140,7 +143,7 @@ class Repository:
             self.checked(result)
             return True
         if not self.task.is_first:
-            raise NoRepository("the repository has disappeared; mount it again, or create it with `restic init`")
+            raise NoRepository
         return False
 
     def create(self) -> None:

@@ -122,8 +122,10 @@ def _fetch(repository: Repository, free_mib: int) -> None:
 
 def _find_homeless(task: BackupTask, backup: output.Stored) -> NestedVolume | None:
     """Find an anonymous volume of a backup that no replica would get."""
-    stored = read_directories(backup.paths)
-    return next((one for one in stored if not any(mount.encloses(one.path) for mount in task.mounts)), None)
+    for volume in read_directories(backup.paths):
+        if not any(mount.encloses(volume.path) for mount in task.mounts):
+            return volume
+    return None
 
 
 def _provide_nested(repository: Repository, backup: output.Stored) -> dict[NestedVolume, NestedVolume]:

@@ -20,7 +20,7 @@ from ..values.copies import Pool
 from ..values.volume_backups import AnonymousPath, ReplicaMount, SshKey
 from ..volumes.anonymous_data import list_anonymous_paths
 from ..volumes.backed_up import BackedUp, backed_up
-from ..volumes.backup_users import list_replica_mounts, needs_pause
+from ..volumes.backup_users import list_replica_mounts, map_enclosed_services, needs_pause
 from ..volumes.directories import unplaced_directories
 from ..volumes.drains import drained
 from ..volumes.known_data import has_vanished
@@ -50,6 +50,10 @@ class VolumeQueries:
     def replica_mounts(self, volume: str) -> tuple[ReplicaMount, ...]:
         """List the mounts of a volume, whose backups include the anonymous volumes below them."""
         return tuple(list_replica_mounts(self._tables, volume))
+
+    def enclosed_services(self) -> dict[str, list[str]]:
+        """The services whose anonymous volumes are all part of backups, with the volumes that these belong to."""
+        return map_enclosed_services(self._tables)
 
     def needs_pause(self, backed_up: BackedUp) -> bool:
         """Check whether the writers of a volume are paused for its backups."""

@@ -9,12 +9,13 @@ from ..specs.databases.backups import holds_database
 from ..specs.directories import contains, normalized
 from ..specs.volumes import has_no_name, is_among, name_of, of_slot, written_mounts
 from ..tables.volume_places import anonymous_places
-from ..values.volume_backups import ReplicaMount
+from ..values.volume_backups import ReplicaMount, is_enclosed
+from .anonymous_data import list_anonymous_paths
+from .backed_up import BackedUp, backed_up
 
 if TYPE_CHECKING:
     from ..tables.cluster_tables import ClusterTables
     from ..tables.services import Service
-    from .backed_up import BackedUp
 
 
 def needs_pause(tables: ClusterTables, backup: BackedUp) -> bool:
@@ -39,6 +40,19 @@ def list_replica_mounts(tables: ClusterTables, volume: str) -> Iterator[ReplicaM
             if is_among(volume, (name,)) or contains(volume, name):
                 slots = [slot for slot in _list_slots(tables, service) if contains(volume, *of_slot((name,), slot))]
                 yield from (_describe_mount(service, slot, normalized(mount.target)) for slot in slots)
+
+
+def map_enclosed_services(tables: ClusterTables) -> dict[str, list[str]]:
+    """Find the services whose anonymous volumes are all below volumes with backups, and name these volumes."""
+    enclosing: dict[str, dict[str, str]] = {}
+    for backup in backed_up(tables.services):
+        mounts = [*list_replica_mounts(tables, backup.volume)]
+        for anonymous in list_anonymous_paths(tables, backup.volume):
+            paths = enclosing.setdefault(anonymous.service, {})
+            paths.setdefault(anonymous.path, "")
+            if is_enclosed(anonymous, mounts):
+                paths[anonymous.path] = backup.volume
+    return {service: [*paths.values()] for service, paths in enclosing.items() if all(paths.values())}
 
 
 def _list_slots(tables: ClusterTables, service: Service) -> list[int]:

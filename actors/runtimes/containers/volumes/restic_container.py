@@ -60,7 +60,8 @@ def body_for(
         access = "ro" if task.kind == "backup" else "rw"
         options = [access, *(() if is_directory(task.volume) else ("nocopy",))]
         binds.append(f"{task.volume}:{SOURCE if has_copy else DATA}:{','.join(options)}")
-        binds += [f"{name}:{locate_nested(one, has_copy=has_copy)}:{access},nocopy" for one, name in nested.items()]
+        for volume, name in nested.items():
+            binds.append(f"{name}:{locate_nested(volume, has_copy=has_copy)}:{access},nocopy")
     variables["PYTHON"] = PYTHON if is_remote else machine_python()
     if task.kind in ("backup", "restore") and not is_remote:
         binds += list_python_binds()

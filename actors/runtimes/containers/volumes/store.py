@@ -15,6 +15,7 @@ from ....state.values.volume_backups import Snapshot
 from ...host_directories import check_directory, directory_state
 from ...interface import BackupTask, DataMount, DirectoryState, EngineRefused, NamedVolume, SlotData, VolumeWriter
 from ...mirror_program import MirrorProgram
+from ...restic.repository import NoRepository
 from ...volume_writers import check_no_writer
 from ..client.api import EngineApi, refusing
 from ..copies.access import PoolAccess
@@ -84,6 +85,9 @@ class ContainerVolumes:
             # The same rules apply as for containers that write there.
             spec = ServiceSpec(volumes=(Mount(type="bind", source=to, target="/backups"),))
             to = self._permitted(spec).volumes[0].source
+            # Mounting it would create it. A restore may be able to finish without it.
+            if not task.is_first and task.kind in ("backup", "check", "list") and self.find_missing((to,)):
+                raise NoRepository
         task = msgspec.structs.replace(task, settings=msgspec.structs.replace(task.settings, to=to))
         with refusing(self._api):
             return self.backups.run(task)

@@ -5,7 +5,15 @@ from __future__ import annotations
 import pytest
 from protected_volumes import Protected
 
-from raftyard.actors.requests import ChangeStack, DescribePlan, RemoveVolume, RestoreVolume, RollBackStack, UseVolume
+from raftyard.actors.requests import (
+    ChangeStack,
+    DescribeHealth,
+    DescribePlan,
+    RemoveVolume,
+    RestoreVolume,
+    RollBackStack,
+    UseVolume,
+)
 from raftyard.actors.runtimes.simulated.images import SimulatedRegistry
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
 from raftyard.actors.state.queries.volumes import VolumeQueries
@@ -32,6 +40,7 @@ def test_an_anonymous_volume_below_the_volume_is_restored_with_it_on_another_hos
         assert yard.problems() == []
         [before] = [data.copy() for data in yard.engines["node_1"].volumes.anonymous.values()]
         assert "lacks" not in yard.back_up() and yard.problems() == []
+        assert yard.ask(DescribeHealth())["details"] == "2 volumes have a backup."
 
         yard.engines["node_1"].faults = EngineFaults(is_away=True)
         yard.until(lambda: {*yard.where()} - {"node_1"}, 30)
