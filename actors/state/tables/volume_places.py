@@ -39,8 +39,14 @@ def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool
         if is_there and name not in volumes.places:
             volumes.places[name] = Volume(name=name, engines=(engine,), is_used=bool(volumes.copies(name)))
         elif is_there and volumes.places[name].is_spare:
-            volumes.places[name] = replace(volumes.places[name], is_spare=False)
+            volumes.places[name] = _reuse_spare(tables, volumes.places[name])
     return is_there
+
+
+def _reuse_spare(tables: ClusterTables, spare: Volume) -> Volume:
+    """No container has protected a spare volume from Docker's cleanup, so its replica starts even if it is gone."""
+    must_exist = spare.has_data and tables.rules < Rules.SCALING_KEEPS_VOLUMES
+    return replace(spare, is_spare=False, has_data=must_exist)
 
 
 def take_report(tables: ClusterTables, reported: Tasks) -> None:

@@ -6,7 +6,15 @@ from engine_yard import EngineYard
 from raftyard.actors.messages import NodeAnswer
 from raftyard.actors.replicas.engine import cleanup
 from raftyard.actors.replicas.volumes.unused import UnusedVolumes
-from raftyard.actors.requests import ChangeService, RemoveVolume, RestartService, StartService, StopService
+from raftyard.actors.requests import (
+    ChangeService,
+    DescribeHealth,
+    RemoveService,
+    RemoveVolume,
+    RestartService,
+    StartService,
+    StopService,
+)
 from raftyard.actors.runtimes.interface import SlotData
 from raftyard.actors.state.services import removals
 
@@ -57,6 +65,45 @@ def test_only_slots_that_are_gone_lose_their_volumes(monkeypatch: pytest.MonkeyP
         yard.system.run(for_s=70.0)
         assert len(names(yard)) == 2  # The service is only stopped.
         assert yard.engine.seen() == ()
+
+
+def prune(yard: EngineYard, *slots: int) -> None:
+    volumes = yard.engine.volumes.anonymous
+    for volume in [volume for volume in volumes if volume.slot in slots]:
+        del volumes[volume]
+
+
+def test_a_replica_that_was_scaled_away_returns_with_its_data_or_else_empty() -> None:
+    with EngineYard(nodes=1) as yard:
+        yard.serve(replicas=3, volumes=DATA)
+        yard.run(3)
+        scale(yard, 1)
+        yard.run(3)
+        prune(yard, 3)
+        kept = {volume: data.copy() for volume, data in yard.engine.volumes.anonymous.items()}
+        scale(yard, 3)
+        yard.run(10)
+        assert (len(yard.running_ids()), len(kept), len(names(yard))) == (3, 2, 3)
+        assert all(yard.engine.volumes.anonymous[volume].contains(data) for volume, data in kept.items())
+
+        scale(yard, 0)  # Once the replica has run again, its volume has to exist.
+        yard.run(3)
+        prune(yard, 3)
+        scale(yard, 3)
+        yard.run(10)
+        assert len(yard.running_ids()) == 2
+
+
+def test_a_removed_service_returns_and_waits_for_a_volume_that_has_vanished() -> None:
+    with EngineYard(nodes=1) as yard:
+        yard.serve(replicas=1, volumes=DATA)
+        yard.run(3)
+        yard.ask(RemoveService(service="web"))
+        yard.run(3)
+        prune(yard, 1)
+        yard.serve(replicas=1, volumes=DATA)
+        yard.run(10)
+        assert [problem["kind"] for problem in yard.ask(DescribeHealth())["problems"]] == ["volume-vanished"]
 
 
 def test_a_volume_that_was_kept_from_an_earlier_image_is_not_missed_once_it_is_deleted() -> None:
