@@ -62,6 +62,8 @@ class DataComparison:
             yield from self._compare_mount(mount, corrected or mounts.get(mount.target.rstrip("/")))
         if old.spec.is_job or corrected is not None:
             return
+        if old.name not in sides.before and not sides.state.volumes.slots_with_data(old.name):
+            return  # Its anonymous volumes have been deleted since the service was removed.
         if successor == old.name:
             yield from self._compare_anonymous_volumes(mounts)
         else:

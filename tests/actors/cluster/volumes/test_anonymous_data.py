@@ -9,6 +9,7 @@ from raftyard.actors.requests import (
     ChangeStack,
     DescribeHealth,
     DescribePlan,
+    RemoveStack,
     RemoveVolume,
     RestoreVolume,
     RollBackStack,
@@ -79,6 +80,26 @@ def test_a_new_volume_is_only_a_danger_where_it_hides_that_of_the_image() -> Non
             document = {"services": {"db": db}, "volumes": {"data": {}, "new": {}}}
             dangers = yard.ask(DescribePlan(body={"stack": {"name": "shop", "document": document}}))["dangers"]
             assert any(danger["kind"] == "starts-empty" for danger in dangers) == is_danger
+
+
+@pytest.mark.parametrize("successor", ["db", "renamed"])
+def test_the_anonymous_volume_of_a_removed_service_is_only_in_danger_until_it_is_deleted(successor: str) -> None:
+    def list_dangers() -> list[str]:
+        document = {"services": {successor: {"image": "db"}}}
+        plan = yard.ask(DescribePlan(body={"stack": {"name": "shop", "document": document}}))
+        return [danger["kind"] for danger in plan.get("dangers", [])]
+
+    with Protected() as yard:
+        yard.ask(ChangeStack(stack="shop", body={"services": {"db": {"image": "db", "volumes": ["/data"]}}}))
+        yard.run(3)
+        [node] = yard.where()
+        yard.ask(RemoveStack(stack="shop"))
+        yard.run(3)
+        assert "starts-empty" in list_dangers()
+
+        yard.ask(RemoveVolume(volume="shop_db.1:anonymous", node=node, accept_loss=True))
+        yard.run(3)
+        assert list_dangers() == []
 
 
 @pytest.mark.parametrize("is_empty", [True, False])
