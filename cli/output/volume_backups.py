@@ -102,7 +102,13 @@ def follow_restore(client: Client, path: str) -> None:
     shown = _after(client, path, "restore")
     if shown["restore_problem"]:
         raise Failed(f"{shown['name']} was not restored: {shown['restore_problem']}")
-    click.echo(f"{shown['name']} restored; {shown['service']} continues with it")
+    switched_off = [service["name"] for service in client.services() if _is_switched_off(service)]
+    when = " when it is started" if shown["service"] in switched_off else ""
+    click.echo(f"{shown['name']} restored; {shown['service']} continues with it{when}")
+
+
+def _is_switched_off(service: ServiceSummary) -> bool:
+    return bool(service.get("is_stopped")) or (service["mode"] == "replicated" and not service["replicas"])
 
 
 def count_running(client: Client, path: str) -> dict[str, int]:

@@ -50,12 +50,22 @@ def test_what_fails_is_an_error():
         follow_restore(answering(*2 * [backups(restore_problem="wrong password")]), "volumes/shop_data")
 
 
-def test_a_restore_says_which_backup_it_takes_and_how_old_that_is(capsys):
+@pytest.mark.parametrize(
+    ("service", "when"),
+    [
+        ({"mode": "replicated", "replicas": 1}, ""),
+        ({"mode": "replicated", "replicas": 0}, " when it is started"),
+        ({"mode": "cron", "replicas": 0, "is_stopped": True}, " when it is started"),
+    ],
+)
+def test_a_restore_says_which_backup_it_takes_and_how_old_that_is(capsys, service, when):
     shown = backups(restored_from="4bba301e", results=[NEWEST | {"age_s": 18 * 60}])
-    follow_restore(answering(shown | {"under_way": "restore"}, shown), "volumes/shop_data")
+    server = answering(shown | {"under_way": "restore"}, shown)
+    server.services = lambda: [service | {"name": "shop_db"}]
+    follow_restore(server, "volumes/shop_data")
     assert capsys.readouterr().out.splitlines() == [
         "restoring shop_data from backup 4bba301e, which is 18 minutes old (2026-12-24T03:30:00+00:00)",
-        "shop_data restored; shop_db continues with it",
+        f"shop_data restored; shop_db continues with it{when}",
     ]
 
 
