@@ -188,6 +188,8 @@ def test_a_cron_service_always_has_one_container_and_each_run_gets_a_new_one():
         run_mounted(yard, 7)
         order(yard, STOP)
         [last] = containers(yard.engine)
+        run_mounted(yard, 5)
+        assert containers(yard.engine) == {last: "ended"}
         order(yard, START)
         yard.until(lambda: not yard.running_ids())
         assert len(containers(yard.engine)) == 1
