@@ -392,6 +392,14 @@ KINDS: Mapping[str, Kind] = {
         command="raftyard volume restore {volume}",
         fails_after_s=0,
     ),
+    "volume-unmounted": Kind(
+        severity="error",
+        sentence="The directory {volume} of {service} is missing or empty.",
+        reason="If its disk is not mounted, mount it. If the data is lost, create the directory, and run "
+        "`raftyard volume restore {volume}`, or start empty: `raftyard volume use {volume} NODE --accept-loss`.",
+        command="raftyard volume inspect {volume}",
+        fails_after_s=0,
+    ),
     "volume-new": Kind(
         severity="error",
         sentence="{replicas} cannot start: the volume {volume} is new to this cluster, and has both files and backups.",
@@ -409,7 +417,8 @@ KINDS: Mapping[str, Kind] = {
     "volume-unread": Kind(
         severity="error",
         sentence="{replicas} cannot start: the volume {volume} has no data, and its backups cannot be read.",
-        reason="{reason} To start with an empty volume anyway, run `raftyard volume use {volume} NODE --accept-loss`.",
+        reason="{disk}{reason} To start with an empty volume anyway, run "
+        "`raftyard volume use {volume} NODE --accept-loss`.",
         command="raftyard volume backups {volume}",
         fails_after_s=0,
     ),

@@ -209,7 +209,10 @@ EXAMPLES = {
         "volume-missing", **BACKUP, replicas="1 replica of shop_db", disk=""
     ),
     "1 replica of shop_db cannot start: the volume shop_data has no data, and its backups cannot be read.": problem(
-        "volume-unread", **BACKUP, replicas="1 replica of shop_db", reason="Wrong password."
+        "volume-unread", **BACKUP, replicas="1 replica of shop_db", reason="Wrong password.", disk=""
+    ),
+    "The directory /mnt/disk/db of shop_db is missing or empty.": problem(
+        "volume-unmounted", service="shop_db", volume="/mnt/disk/db"
     ),
     "shop_db cannot start: the volume shop_data had data, but no longer exists on node_1.": service(
         "shop_db", 1, notice=VolumeVanished(volume="shop_data", node="node_1")

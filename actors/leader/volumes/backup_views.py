@@ -11,6 +11,7 @@ from ...responses import BackupSummary, ProblemView, VolumeBackups, VolumeSnapsh
 from ...state.machine import ClusterState
 from ...state.specs.backups import Keep, VolumeBackup
 from ...state.specs.credentials import hidden_text
+from ...state.specs.directories import is_directory
 from ...state.tables.volume_backups import BackupRecord
 from ...state.values.volume_backups import EMPTY
 from ...state.volumes.backed_up import BackedUp
@@ -209,7 +210,12 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
         newest = record.newest
         last_ms = newest.time_ms if newest else record.handled_ms
         age = f"{span((wall_ms - last_ms) / 1_000)} old" if newest else "missing"
-        has_data = backup.volume not in state.volume_table().without_data  # Otherwise, its service has the problem.
+        has_data = backup.volume not in state.volume_table().without_data
+        is_gone = record.is_missing and is_directory(backup.volume) and not (has_data or is_restoring)
+        if is_gone and not state.service_table().known(backup.service).pending:  # A waiting service reports it itself.
+            unmounted = problem("volume-unmounted", service=backup.service, volume=backup.volume)
+            del unmounted["fails_after_s"]  # It keeps no replica from starting.
+            yield unmounted
         if has_data and record.problem:
             still = f" The newest one is {age}." if newest else " There is none yet."
             reason = with_login_hint(sentence(record.problem) + still, state.volumes.backup_key())

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from ...state.machine import ClusterState
+from ...state.specs.directories import is_directory
 from ...state.tables.releases import Subject
 from ...state.tables.volume_backups import BackupJob
 from ...state.values.commands import DecideReleaseBackups, StartBackupJob
@@ -100,10 +101,20 @@ def _find_obstacle(state: ClusterState, backup: ReleaseBackup, *, is_wanted: boo
     """Return why an unfinished backup can never finish, or an empty string if it still can."""
     if backup.has_ended:
         return ""
+    job = _find_job(state, backup.volume)
+    is_restoring = job is not None and job.kind == "restore"
+    if is_wanted and backup.volume in state.volume_table().without_data and not is_restoring:
+        return _describe_missing_data(backup.volume)
     if backup.state == "running":
-        job = _find_job(state, backup.volume)
         return "it was interrupted" if job is None or not job.release else ""
     return "" if is_wanted else "a later change has made it unnecessary"
+
+
+def _describe_missing_data(volume: str) -> str:
+    ways = "restore it, or start empty with `raftyard volume use`"
+    if is_directory(volume):
+        ways = f"mount its disk, {ways}"
+    return f"its data is missing; {ways}, and then deploy again. To do without the backup, add --no-backup"
 
 
 def _can_start(state: ClusterState, backup: BackedUp, *, is_patient: bool) -> bool:

@@ -89,7 +89,7 @@ def _list_paths(replica: DesiredReplica) -> tuple[str, ...]:
 
 
 def check_destination(calls: RuntimeCalls, path: str, then: Callable[[str], None]) -> None:
-    """Look for a required directory before a restore or a move writes to it. `then` receives the problem, if any."""
+    """Look for a required directory before a backup, restore or move uses it. `then` receives the problem, if any."""
 
     def checked(result: CallResult[tuple[str, ...]]) -> None:
         if result.problem:

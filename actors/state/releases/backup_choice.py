@@ -67,8 +67,10 @@ def _belongs_to(tables: ClusterTables, subject: Subject, backed: BackedUp) -> bo
 
 
 def _has_data(tables: ClusterTables, backed: BackedUp) -> bool:
-    """Whether a volume has data to lose. A new volume has none, and neither has one that waits for a restore."""
-    return bool(tables.volumes.copies(backed.volume)) and backed.volume not in tables.volumes.without_data
+    """Whether a volume has data to lose. Data that this cluster has used counts even while it is missing, because it
+    may return. A new volume has none, and neither has one that waits for its first restore."""
+    volumes, name = tables.volumes, backed.volume
+    return name in volumes.places if name in volumes.without_data else bool(volumes.copies(name))
 
 
 def list_kept_snapshots(tables: ClusterTables, volume: str) -> tuple[str, ...]:

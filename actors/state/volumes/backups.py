@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from ..rules import Rules
+from ..specs.directories import is_directory
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..tables.volume_backups import BackupJob, BackupRecord
 from ..tables.volume_places import tell_engines
@@ -65,6 +66,8 @@ def _with_access(record: BackupRecord, access: str) -> BackupRecord:
 def _engine_with_data(tables: ClusterTables, name: str) -> str:
     nodes, volumes = tables.nodes, tables.volumes
     if name in volumes.without_data:
+        if is_directory(name) and name in volumes.places:
+            raise Refused("no-data", f"{name} is missing or empty; mount its disk, or restore it if the data is lost")
         raise Refused("no-data", f"{name} has no data, and waits for `raftyard volume restore {name}`")
     if name in volumes.moving.held:
         volumes.moving.check_volume_is_idle(name)

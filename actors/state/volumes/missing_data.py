@@ -117,6 +117,8 @@ def see_directory(tables: ClusterTables, change: Change, command: SeeDirectory) 
         return Outcome(duplicate=True)
     if command.identity:
         seen = replace(record, seen_on=command.engine, identity=command.identity, is_missing=False, must_list=False)
+        if record.is_missing and tables.rules >= Rules.RETURNED_DATA_NEEDS_NO_RESTORE:
+            seen = replace(seen, restore_problem="")
         _keep(tables, change, seen)
     else:
         _lose(tables, change, record)

@@ -14,6 +14,7 @@ const WORDS = {
   'volume-away': 'volume unreachable',
   'volume-left': 'volume left behind',
   'volume-unread': 'waiting for its volume',
+  'volume-unmounted': 'missing its directory',
   'volume-undecided': 'data needs a decision',
   'volume-divided': 'volumes on different hosts',
   'volume-copies': 'leftover data',

@@ -24,6 +24,7 @@ from raftyard.actors.requests import (
     RestartService,
     RestoreVolume,
     RollBackStack,
+    UseVolume,
 )
 from raftyard.actors.rollouts.waiting import poll_rollout
 from raftyard.actors.runtimes.simulated.runtime import EngineFaults
@@ -505,3 +506,68 @@ def test_a_migration_that_has_failed_without_a_backup_needs_one_to_run_again(sho
         assert "exit code 1" in shop.release(**broken)["message"]
 
     assert (len(shop.engine.starts), len(shop.backups())) == (starts + 2, 1)
+
+
+# -- missing data
+
+DISK = "/mnt/disk/db"
+
+
+def deploy_on_disk(shop: Shop, **changed: Any) -> Any:
+    body = document(**changed)
+    body["services"]["migrate"]["volumes"] = ["data:/data"]
+    body["volumes"]["data"]["driver_opts"] = {"type": "none", "o": "bind", "device": DISK}
+    shop.ask(ChangeStack(stack="shop", body=body))
+    return shop.finish(90)
+
+
+def has_migrated(shop: Shop) -> bool:
+    return any(one.wanted.spec.image == "migrate:2" for one in shop.engine._replicas.values())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_backup", [True, False])
+@pytest.mark.parametrize("has_rebooted", [True, False])
+def test_a_migration_does_not_run_without_its_backup_when_the_disk_returns(has_rebooted: bool, has_backup: bool):
+    with Shop(nodes=1) as shop:
+        deploy_on_disk(shop)
+        if has_backup:
+            shop.ask(BackUpVolume(volume=DISK))
+        shop.run(15)
+        shop.engine.volumes.unmounted = (DISK,)
+        if has_rebooted:
+            shop.engine.restart(shop.system.now_ns, 1, loses_replicas=True)
+            shop.run(15)
+
+        deploy_on_disk(shop, **MIGRATION)
+        shop.run(60)
+        shop.engine.volumes.unmounted = ()
+        shop.run(30)
+
+        verdict = shop.verdict()
+        assert (verdict["state"], has_migrated(shop), "db:1" in shop.images()) == ("failed", False, True)
+        assert "--no-backup" in str(verdict["problems"])
+        verdict = deploy_on_disk(shop, **MIGRATION)
+        assert (verdict["state"], verdict["backups"][0]["state"], has_migrated(shop)) == ("succeeded", "made", True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["restore", "use", "no backup"])
+def test_there_are_ways_on_after_the_data_is_lost(shop: Shop, way: str) -> None:
+    shop.back_up()
+    while shop.engine.lose(shop.system.now_ns):
+        pass
+    del shop.engine.volumes.named["shop_data"]
+    shop.run(15)
+    changed = MIGRATION | {"db": {"image": "db:2"}}
+    verdict = shop.release(**changed)
+    assert "its data is missing; restore it, or start empty with" in verdict["backups"][0]["problem"]
+
+    if way == "no backup":
+        shop.deploy(0, **changed)
+    shop.ask(UseVolume(volume="shop_data", node="node_0") if way == "use" else RestoreVolume(volume="shop_data"))
+    if way != "no backup":
+        shop.run(3)
+        shop.deploy(**changed)
+
+    shop.until(lambda: shop.images() == ["db:2", "static:1", "web:2"], 90, step_s=1)

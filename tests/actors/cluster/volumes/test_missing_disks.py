@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from volume_machines import Machines
 
+from raftyard.actors.errors import Conflict
 from raftyard.actors.requests import (
     BackUpVolume,
     ChangeStack,
@@ -129,6 +130,7 @@ def test_a_directory_with_backups_is_not_restored_in_place_of_its_disk(yard: Mac
     data = yard.engines[home].volumes.named[DB].copy()
     reboot_without_disk(yard, home)
     assert "If its disk is not mounted, mount it" in problems(yard)[0]["reason"]
+    assert problems(yard)[0]["command"] == f"raftyard volume inspect {DB}"
 
     yard.ask(RestoreVolume(volume=DB))
     yard.run(10)
@@ -138,6 +140,30 @@ def test_a_directory_with_backups_is_not_restored_in_place_of_its_disk(yard: Mac
     yard.engines[home].volumes.unmounted = ()
     yard.until(lambda: yard.where() == [home], 60)
     assert yard.engines[home].volumes.named[DB].contains(data)
+    assert "restore-failed" not in [problem["kind"] for problem in problems(yard)]
+
+
+def test_the_status_shows_a_missing_disk_while_its_service_still_runs(yard: Machines) -> None:
+    home = start(yard, BOUND, backup=BACKUP)
+    back_up(yard)
+    yard.engines[home].volumes.unmounted = (DB,)
+    yard.run(15)
+
+    assert (yard.where(), [problem["kind"] for problem in problems(yard)]) == ([home], ["volume-unmounted"])
+    with pytest.raises(Conflict, match="is missing or empty; mount its disk"):
+        yard.ask(BackUpVolume(volume=DB))
+    yard.engines[home].volumes.unmounted = ()
+    yard.until(lambda: not problems(yard), 30)
+
+
+def test_the_status_suggests_mounting_the_disk_even_if_the_repository_is_away(yard: Machines) -> None:
+    home = start(yard, BOUND, backup=BACKUP)
+    back_up(yard)
+    yard.engines[home].volumes.repositories.problem = "connection refused"
+
+    reboot_without_disk(yard, home)
+
+    assert "If its disk is not mounted, mount it" in problems(yard)[0]["reason"]
 
 
 def test_a_directory_only_moves_to_a_host_that_has_it(yard: Machines) -> None:
