@@ -527,16 +527,17 @@ def has_migrated(shop: Shop) -> bool:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("has_backup", [True, False])
-@pytest.mark.parametrize("has_rebooted", [True, False])
-def test_a_migration_does_not_run_without_its_backup_when_the_disk_returns(has_rebooted: bool, has_backup: bool):
+@pytest.mark.parametrize("host", ["rebooted", "running", "unaware"])
+def test_a_migration_does_not_run_without_its_backup_when_the_disk_returns(host: str, has_backup: bool) -> None:
     with Shop(nodes=1) as shop:
         deploy_on_disk(shop)
         if has_backup:
             shop.ask(BackUpVolume(volume=DISK))
         shop.run(15)
         shop.engine.volumes.unmounted = (DISK,)
-        if has_rebooted:
+        if host == "rebooted":
             shop.engine.restart(shop.system.now_ns, 1, loses_replicas=True)
+        if host != "unaware":
             shop.run(15)
 
         deploy_on_disk(shop, **MIGRATION)
