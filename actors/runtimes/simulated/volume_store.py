@@ -128,11 +128,11 @@ class SimulatedVolumes:
 
     def free_volume(self, name: str) -> bool:
         """Remove the ended replicas that mount a volume, and return whether no replica has it now."""
-        if not self._is_in_use(name):
+        if not self.is_in_use(name):
             self._remove_ended(lambda replica: name in named_volumes(replica))
         return all(name not in named_volumes(replica) for replica in self._replicas())
 
-    def _is_in_use(self, name: str) -> bool:
+    def is_in_use(self, name: str) -> bool:
         return any(name in named_volumes(replica) for replica in self._running())
 
     def remove(self, name: str) -> Steps[None]:
@@ -146,7 +146,7 @@ class SimulatedVolumes:
         yield Step(kind="list")
         if task.kind == "restore":
             check_no_writer(self._find_writers((DataMount(task.volume),)))
-            if self._is_in_use(task.volume):
+            if self.is_in_use(task.volume):
                 raise EngineConflict(f"{task.volume} is in use")
             self.named.setdefault(task.volume, SimulatedVolume())  # Mounting it creates it.
         task.control.empty = tuple(

@@ -24,7 +24,7 @@ class FullDisk:
         shop.until(lambda: "copy-behind" in shop.list_problems())
 
     def send(self, pool, snapshot, base):
-        is_written = not self.is_freed and any(map(self.engine.volumes.is_mounted, VOLUMES))
+        is_written = not self.is_freed and any(map(self.engine.volumes.is_in_use, VOLUMES))
         if not is_written and not self.further_losses:
             return self._send(pool, snapshot, base)
         self.further_losses -= not is_written

@@ -25,7 +25,7 @@ from raftyard.actors.runtimes.interface import DesiredReplica
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.runtimes.simulated.steps import Step
 from raftyard.actors.state.nodes.hosts import Hosts
-from raftyard.actors.state.values.commands import RULES
+from raftyard.actors.state.values.commands import OLDEST_RULES, RULES
 
 ARCHIVES = Path(__file__).with_name("recorded_hosts")
 
@@ -76,7 +76,8 @@ class UpgradedHosts(ClusterHosts):
 
     def _is_upgraded(self, name: str) -> bool:
         node = self.node(name, f"node_{'abc'.index(name)}")
-        return len(self.voters(name)) == 3 and node is not None and node.state.rules == RULES
+        rules = OLDEST_RULES if self._lost else RULES  # Newer rules wait for every host.
+        return len(self.voters(name)) == 3 and node is not None and node.state.rules == rules
 
 
 def replay_engine(name: str, replicas: tuple[RecordedReplica, ...], now_ns: int) -> SimulatedEngine:
