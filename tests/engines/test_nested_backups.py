@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from engine_case import ENGINES, HOME, clear, engine_socket, output, wanted
+from engine_case import ENGINES, HOME, ask_engine, clear, engine_socket, output, wanted
 from msgspec.structs import replace
 from restic_case import DATA, RESTIC, repository_in, task
 
@@ -60,6 +60,7 @@ def shop(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Shop]:
     containers = DockerRuntime(engine_socket(request.param), HOME, tmp_path, Policy(mounts=(str(tmp_path),)))
     yield Shop(containers, tmp_path)
     clear(containers)
+    ask_engine(engine_socket(request.param), "volume", "rm", "--force", "shop_data")  # A restore gives it no labels.
 
 
 def test_a_new_host_gets_the_anonymous_volume_even_for_a_renamed_service(shop: Shop) -> None:

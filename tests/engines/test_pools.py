@@ -226,8 +226,10 @@ def test_replicas_use_a_volume_in_a_pool_like_any_other(host: PoolHost) -> None:
         start(host, "true")
     host.docker("volume", "rm", VOLUME)
     output(host.runtime, start(host, "true"))
+    host.docker("create", "--name", "stopped", "--volume", f"{VOLUME}:/data", "busybox:1")
     host.pools.deactivate(POOL, ".replaced-1", "")
     assert host.inspect() and host.volumes() == ["shop_data.replaced-1"]
+    host.docker("rm", "stopped")
 
 
 def test_replicas_do_not_depend_on_the_container_of_pools(host: PoolHost, monkeypatch: pytest.MonkeyPatch) -> None:
