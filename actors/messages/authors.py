@@ -12,6 +12,11 @@ class Author(Message, frozen=True, kw_only=True, gc=False):
     reads_all: bool = True
     """If false, the author may only see their own `stacks`."""
 
+    def sees_values_of(self, stack: str) -> bool:
+        """Check whether the author may see the variables, commands and other values of a stack's services. `stack` is
+        empty for a service without one."""
+        return self.stacks is None or stack in self.stacks
+
 
 NOBODY = Author()
 """Raftyard itself, or somebody whom the server does not know."""

@@ -116,7 +116,7 @@ class PlanView(TypedDict):
     """What the file would lack after the deployment, as in StackDetail."""
     dangers: NotRequired[list[Danger]]
     warnings: NotRequired[list[StackWarning]]
-    """Only for a stack."""
+    """For a stack, and if the plan omits changed values because the token may not see them."""
 
 
 _Ends = TypedDict("_Ends", {"from": str, "to": str})

@@ -127,6 +127,7 @@ class ServiceSummary(TypedDict):
     given_up: int
     """Replicas that have ended and will not be restarted, according to the restart policy."""
     spec: Spec
+    """A token that may not change the service gets `<hidden>` for the values of variables, commands and labels."""
     replica_version: NotRequired[int]
     """The version of its replicas, if later versions have only changed what needs no new ones."""
     version_age_s: NotRequired[float]

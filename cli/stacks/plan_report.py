@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
 import click
 
@@ -20,6 +20,9 @@ from ..wrapping import echo_wrapped
 from .dangers import echo_dangers
 from .file_messages import echo_warnings, naming
 from .missing_settings import describe_missing_settings
+
+if TYPE_CHECKING:
+    from raftyard.actors.responses import PlanView
 
 WAITS = 1
 """The exit code if more replicas would wait than now."""
@@ -37,16 +40,26 @@ def echo_plan(
 ) -> None:
     """Print the plan for a request. `label` names its files, and `then` may print more about the plan. Raises Exit if
     more replicas would wait."""
+    # Imported here, because other commands start faster without the types of answers.
+    from raftyard.actors.responses.without_values import plan_without_values
+    from raftyard.actors.scheduling.preview.guesses import NOT_COMPARED
+
     with naming(label):
-        planned = client.ask("POST", "plan", body)
+        answer = client.ask("POST", "plan", body)
+    # Plans are posted in pull requests, whichever token has made them.
+    planned = cast("dict[str, Any]", plan_without_values(cast("PlanView", answer)))
     if will_grant:
         planned["notes"] = [note for note in planned.get("notes", ()) if note["kind"] != "not-allowed"]
     if is_json:
         echo_json(planned)
     else:
-        echo_warnings(planned.get("warnings", []), label)
+        warnings = planned.get("warnings", [])
+        of_file = [warning for warning in warnings if (warning["path"], warning["message"]) != NOT_COMPARED]
+        echo_warnings(of_file, label)
         for line in _lines(with_node_names(client, planned, for_sentences=True)):
             echo_wrapped(line)
+        if of_file != warnings:
+            echo_wrapped(NOT_COMPARED[1])
         if missing := planned.get("missing_settings"):
             click.echo(describe_missing_settings(missing))
         echo_dangers(planned.get("dangers", ()), err=False)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from typing import Any
 
@@ -141,7 +142,10 @@ def test_a_plan_does_not_tell_a_reader_whether_a_guess_is_right(server: Server) 
         return [change["field"] for one in planned.json["services"] for change in one["changes"]]
 
     assert changes("secret", spec=BANK) == changes(viewer, patch={"env": {"DB_PASSWORD": "<hidden>"}}) == []
-    assert changes(viewer, spec=BANK) == ["command", "env.DB_PASSWORD", "secrets./run/secrets/key"]
+    wrong = json.loads(json.dumps(BANK).replace("hunter2", "hunter3"))
+    assert changes("secret", spec=wrong) == ["command", "env.DB_PASSWORD", "secrets./run/secrets/key"]
+    assert changes(viewer, spec=BANK) == changes(viewer, spec=wrong) == []
+    assert changes(viewer, patch={"env": {"DB_PASSWORD": "hunter3"}}) == ["env.DB_PASSWORD"]
     assert changes(viewer, patch={"env": {"DB_PASSWORD": "hunter2"}}) == ["env.DB_PASSWORD"]
 
 
@@ -151,12 +155,14 @@ def test_readers_neither_see_nor_test_the_password_of_a_domain(server: Server) -
     assert server.ask("secret", "PUT", "/clusters/0/stacks/shop", document).status_code == 200
     server.run(3)
     viewer = server.token("viewer", "read")
-    planned = server.ask(viewer, "POST", "/clusters/0/plan", {"stack": {"name": "shop", "document": document}})
-    assert [change["field"] for change in planned.json["services"][0]["changes"]] == ["domains"]
-    assert "credentials count as changed" in planned.json["warnings"][0]["message"]
+    wrong = json.loads(json.dumps(document).replace("sesame", "barley"))
+    for guess in (document, wrong):
+        planned = server.ask(viewer, "POST", "/clusters/0/plan", {"stack": {"name": "shop", "document": guess}})
+        assert planned.json["services"][0]["changes"] == []
+        assert "omits changed values" in planned.json["warnings"][0]["message"]
     paths = ("services", "services/shop_web", "stacks/shop/document", "stats", "state", "health", "events")
     shown = planned.text + "".join(server.ask(viewer, "GET", f"/clusters/0/{path}").text for path in paths)
-    assert ("ops:<hidden>" in shown, "sesame" in shown, "$6$" in shown) == (True, False, False)
+    assert ('"password":["<hidden>"]' in shown, "sesame" in shown, "$6$" in shown) == (True, False, False)
 
 
 SHOP = {"services": {"web": {"image": "shop", "environment": {"GREETING": "hello"}}}}

@@ -12,6 +12,7 @@ from ...problems.kinds import by_severity
 from ...problems.words import sentence
 from ...requests import ListDomains
 from ...responses import DomainList, DomainStatus, ProblemView
+from ...state.specs.credentials import HIDDEN
 from ...state.specs.domains import Site, url_of
 from ...state.values.certificates import CertificateRecord, best_for
 from ...system import Promise
@@ -63,6 +64,8 @@ class DomainLists(Part):
             views = [self._status(site, counts[site.service], report.result(), of_clients) for site in selected]
             for site, shown in zip(selected, views, strict=True):
                 self._add_certificate(shown, site.domain, known, report.result())
+                if "redirect" in shown and request.by.stacks is not None:
+                    shown["redirect"] = HIDDEN
             return {"metadata": {"count": len(sites)}, "results": views}
 
         return running.then(lambda _: report).then(lambda _: problems).then(lambda _: certificates).then(listed)

@@ -24,7 +24,7 @@ from ...runtimes.interface import (
 from ...runtimes.resource_names import names_in_cluster
 from ...state.specs.volumes import is_anonymous
 from .health import HealthChecks
-from .output_secrets import without_own_secrets
+from .output_secrets import clean_failure
 
 
 def port_view(port: PortStatus) -> dict[str, Any]:
@@ -95,7 +95,7 @@ def engine_health(
     no_addresses = ""
     for replica in running:
         if replica.key.cluster == cluster and replica.start_problem:
-            failed[replica.service] = without_own_secrets(replica.start_problem, ": ", wanted.get(replica.key))
+            failed[replica.service] = clean_failure(replica.start_problem, wanted.get(replica.key))
         if replica.key.cluster == cluster:
             if replica.warnings:
                 warnings[replica.service] = replica.warnings

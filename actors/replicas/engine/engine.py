@@ -64,6 +64,7 @@ from .monitor import ReplicaMonitor
 from .names import ContainerNames
 from .outage import Outage
 from .output import EngineOutput
+from .output_secrets import clean_refusal
 from .ports import EnginePorts
 from .predecessors import Predecessors, without_superseded
 from .questions import EngineQuestions
@@ -577,7 +578,7 @@ class Engine(Actor):
             if result.problem == "gone" and self._images.keeper.is_gone(wanted.image):
                 pass  # The image was removed in the meantime, and is pulled again.
             elif result.problem in ("refused", "gone"):
-                self.table.tracked[wanted.key].refusal = result.reason
+                self.table.tracked[wanted.key].refusal = clean_refusal(result.reason, wanted)
             if wanted.spec.volumes:
                 self._volumes.storage.expect_volumes()
             self._end_call(wanted.key, has_run=not result.problem)
@@ -643,7 +644,8 @@ class Engine(Actor):
 
         def done(result: CallResult[None]) -> None:
             if result.problem == "refused" and method == "start":
-                self.table.tracked[replica.key].refusal = result.reason
+                refusal = clean_refusal(result.reason, self.table.wanted.get(replica.key))
+                self.table.tracked[replica.key].refusal = refusal
             elif result.problem == "refused":
                 self.context.log.warning("engine refuses method=%s id=%s reason=%s", method, replica.id, result.reason)
                 if method == "remove":  # An immediate list would repeat it without a pause.

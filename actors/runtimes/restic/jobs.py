@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 
 from ...state.values.volume_backups import Snapshot
+from ...state.specs.service import ServiceSpec
+from ...state.specs.values_in_text import without_values
 from ..interface import BackupTask, EngineRefused
 from ..reasons import end_of_output
 from ..shell_scripts import read_script
@@ -34,6 +36,7 @@ def prepare(command: Command, task: BackupTask) -> None:
     result = finish(command, BEFORE, limit, task.control)
     if result.code:
         output = end_of_output((result.output + result.errors).encode())
+        output = without_values(output, ServiceSpec(backups=(task.settings,)))
         raise EngineRefused(f"{BEFORE} ended with {result.code}" + (f": {output}" if output else ""))
 
 

@@ -229,7 +229,7 @@ function facts(found, isSimulated) {
   );
 }
 
-/** The server has already hidden the values that are secret. */
+/** The server has already hidden the values that this token may not see. */
 function variables(env = {}) {
   const all = Object.entries(env);
   return all.length > 0 &&

@@ -38,6 +38,12 @@ export function imageChange(before, after) {
   return Boolean(was && is) && was !== is && before.spec.image === after.spec.image && `image: ${was} → ${is}`;
 }
 
+/** What distinguishes two releases whose specs look the same. */
+function unseenChange(before, after) {
+  const isSameBuild = before.spec.force_update === after.spec.force_update;
+  return isSameBuild && JSON.stringify(after.spec).includes('<hidden>') ? 'a hidden value' : 'another image';
+}
+
 /** The current version and earlier ones, newest first. `isOwn`: it is more than a restart or scaling of the one before. */
 export function versionsOf(service) {
   const all = service.version ? [service, ...service.earlier ?? []] : [];
@@ -51,7 +57,7 @@ export function versionsOf(service) {
       since: one.version_age_s,
       author: one.version_author,
       isOwn,
-      changes: changes.length ? changes : [isOwn ? 'another image' : 'restarted'],
+      changes: changes.length ? changes : [isOwn ? unseenChange(before, one) : 'restarted'],
     };
   });
 }
