@@ -6,6 +6,7 @@ table is refused to everybody but administrators.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -125,7 +126,7 @@ def _refusal(need: Need, caller: Caller, operation: str, params: Mapping[str, An
     needed["own-requests"] = [deploy]
     rights = needed.get(need, [need])
     plural = "s" if len(rights) > 1 else ""
-    options = " ".join(f"--{right.replace(':', ' ')}" for right in rights)
+    options = shlex.join([word for right in rights for word in f"--{right}".split(":", 1)])
     return NoRight(
         f"{operation} needs the right{plural} {' and '.join(rights)}; token {caller.name} only has {has}",
         f"an administrator can create a token with this right: raftyard token create NAME {options}",

@@ -9,6 +9,8 @@ from typing import Any
 
 import click
 
+from raftyard.actors.portable.terminals import escaped_output, print_in_utf_8
+
 from . import help_pages, server_options
 from .command_table import MODULES
 from .habits.group import ComposeHabits
@@ -22,6 +24,11 @@ _KEEPERS = (*_SERVERS, "backup", "restore", "recover")
 class _MainGroup(ComposeHabits):
     """The group of all commands. `--help` needs nothing but this, so everything else is imported when it is used."""
 
+    def main(self, *arguments: Any, **options: Any) -> Any:
+        """Run the command line, whose output and errors only contain text."""
+        with escaped_output():
+            return super().main(*arguments, **options)
+
     def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Show only the everyday commands."""
         help_pages.write_overview(formatter)
@@ -29,7 +36,6 @@ class _MainGroup(ComposeHabits):
     def invoke(self, ctx: click.Context) -> Any:
         """Run the selected command. Errors in a server's settings or data are reported in the same way as the command's
         own errors."""
-        from raftyard.actors.portable.terminals import print_in_utf_8
         from raftyard.server.errors import CannotStart
 
         print_in_utf_8()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from shlex import quote
 
 from ..problems.kinds import problem
 from ..problems.words import sentence, span
@@ -38,7 +37,7 @@ def cluster_backup_problems(state: ClusterState, wall_ms: int) -> Iterator[Probl
     elif backups is None:
         for volume in state.volumes.backed_up()[:1]:
             to = hidden_text(volume.settings.to)
-            yield problem("no-cluster-backup", to=to, quoted=quote(to))
+            yield problem("no-cluster-backup", to=to)
     else:
         age = span(max(0, wall_ms - backups.newest.time_ms) / 1_000)
         if backups.problem:

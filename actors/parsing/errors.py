@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
 from ..errors import InvalidRequest, nearest_word
+from .printable import printable
 
 MIN_ABBREVIATION = 3
 """The minimum length of a known word, such as `env`, for it to be suggested for an unknown word that begins with it."""
@@ -16,8 +17,9 @@ class InvalidCall(InvalidRequest):
     `key` is the unknown key at the end of that path, if that is the error."""
 
     def __init__(self, path: str, message: str, hint: str, *, key: str | None = None) -> None:
-        super().__init__(message, path=path, hint=hint)
-        self.message = message
+        # Both texts quote what the user has written.
+        self.message = printable(message)
+        super().__init__(self.message, path=path, hint=printable(hint))
         self.key = key
 
 

@@ -21,6 +21,18 @@ def service_name(name: str, path: str) -> str:
     return name
 
 
+def check_new_name(name: str, path: str) -> None:
+    """Check the name of a service or stack that does not exist yet. Raises InvalidCall."""
+    if is_like_option(name):
+        raise InvalidCall(path, f"the name {name} would be taken for an option", "do not begin it with -")
+
+
+def is_like_option(name: str) -> bool:
+    """Check whether commands would read a name as an option. Only services and stacks that already have such a name may
+    use it."""
+    return name.startswith("-")
+
+
 def check_cluster(name: str, replicas: int, cluster: NestedCluster, slots: int, path: str, reserved_at: str) -> None:
     """Check that a service with this name can be such a cluster. Raises InvalidCall."""
     if name and not _CLUSTER_NAME.fullmatch(name):

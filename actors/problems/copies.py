@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from shlex import quote
 
 from ..copies.condition import MAX_AGE_MS, Copy, PoolCondition, is_former_source_away, list_kept_volumes
 from ..copies.decisions import REBOOT_MS
@@ -70,7 +71,8 @@ def _explain_conversion(volumes: VolumeTable, condition: PoolCondition) -> str:
     for name in pool.entering:
         move = volumes.moving.move_of(name)
         if move is not None and move.problem and volumes.engines_with(name) != (pool.source,):
-            return f"{together}. {sentence(move.problem)} To try again, run `raftyard volume move {name} {node}`."
+            advice = f"To try again, run `raftyard volume move {quote(name)} {quote(node)}`."
+            return f"{together}. {sentence(move.problem)} {advice}"
     is_moving = any(volumes.moving.under_way())
     return f"{together}. {sentence(survey.scattered)}" if survey.scattered and not is_moving else ""
 
@@ -132,7 +134,8 @@ def _find_uncovered(state: ClusterState) -> Iterator[ProblemView]:
                 reason = "It was last deployed without copies. Deploy the whole stack, with all profiles in use."
             elif any(map(is_anonymous, outside)) and (not spec.is_job or len(outside) < len(service.volumes)):
                 reason = (
-                    f"Its image declares a volume; `docker image inspect {spec.image}` shows the path. Mount a named "
+                    f"Its image declares a volume; `docker image inspect {quote(spec.image)}` shows the path. "
+                    "Mount a named "
                     "volume there, which starts empty: save what you need with `raftyard cp` first."
                 )
             else:
@@ -147,7 +150,7 @@ def _describe_takeover(volumes: VolumeTable, condition: PoolCondition, takeover:
         return None
     reason = "Save what you need from them, then delete each with `raftyard volume remove NAME --accept-loss`."
     if is_former_source_away(volumes, facts, takeover):
-        never = f"If it never returns, give them up with `raftyard host remove {former}`, and add another host."
+        never = f"If it never returns, give them up with `raftyard host remove {quote(former)}`, and add another host."
         reason = f"These volumes appear once {former} returns. {reason} {never}"
     minutes, seconds = divmod(takeover.data_ms // 1_000, 60)
     listed = some(kept) if len(kept) <= 3 else f"{kept[0]} and {len(kept) - 1} more volumes"
@@ -218,5 +221,5 @@ def _describe_lost_source(service: str, nodes: tuple[str, ...], condition: PoolC
 
 def _offer_copy(volume: str, copy: Copy) -> str:
     data = "a copy" if copy.age_ms is None else f"the data from {span(copy.age_ms / 1_000)} ago"
-    command = f"raftyard volume use {volume} {copy.node} --accept-loss"
+    command = f"raftyard volume use {quote(volume)} {quote(copy.node)} --accept-loss"
     return f"To continue with {data} instead, make sure that its replicas no longer run there, and run `{command}`."

@@ -6,6 +6,7 @@ To add a kind, add it to `KINDS`, call `problem()` where it is noticed, and add 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from shlex import quote
 from typing import Any, Literal
@@ -13,6 +14,7 @@ from typing import Any, Literal
 import msgspec
 
 from ..causes.stored import subject_fields
+from ..parsing.printable import printable
 from ..responses import ProblemView
 
 Severity = Literal["error", "warning", "notice"]
@@ -703,7 +705,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "no-cluster-backup": Kind(
         severity="notice",
-        sentence="The cluster's own settings have no backup: run `raftyard backup --to {quoted}`.",
+        sentence="The cluster's own settings have no backup: run `raftyard backup --to {to}`.",
         reason="Its stacks, secrets, certificates and settings would be lost with its hosts.",
         command="raftyard backup --to {to}",
     ),
@@ -1113,6 +1115,9 @@ KINDS: Mapping[str, Kind] = {
 }
 
 
+_COMMAND = re.compile(r"(`(?:raftyard|docker|sudo) [^`]{1,300}`)")
+
+
 def problem(
     kind: str,
     *,
@@ -1177,5 +1182,10 @@ def _quoted(value: object) -> str:
 
 
 def _filled(text: str, facts: Mapping[str, Any]) -> str:
-    """The text with its facts, which may come from users and can be long."""
-    return text.format_map(facts).strip()[:MOST_CHARACTERS]
+    """Fill facts into a text. They may come from users, so the result is a single line without control characters,
+    and they are quoted within a command."""
+    parts = []
+    for part in _COMMAND.split(text):
+        values = {name: _quoted(value) for name, value in facts.items()} if _COMMAND.match(part) else facts
+        parts.append(part.format_map(values))
+    return printable("".join(parts).strip().replace("\n", " "))[:MOST_CHARACTERS]

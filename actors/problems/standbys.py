@@ -65,11 +65,12 @@ def _what_helps(database: Condition, away: Sequence[Member], left: Sequence[Memb
     if founder is not None and founder not in away:
         return "It needs at least one standby to accept writes. Make another host available."
     if founder is None and left and left[0].node is not None:
-        last = f"run `raftyard volume use {volume} {left[0].node} --accept-loss`, which may lose the newest commits"
+        command = f"raftyard volume use {quote(volume)} {quote(left[0].node)} --accept-loss"
+        last = f"run `{command}`, which may lose the newest commits"
     elif database.has_backups:
-        last = f"run `raftyard volume restore {volume} --to NODE`, which continues without the newest data"
+        last = f"run `raftyard volume restore {quote(volume)} --to NODE`, which continues without the newest data"
     else:
-        last = f"choose the data to continue with: `raftyard volume use {volume} NODE --accept-loss`"
+        last = f"choose the data to continue with: `raftyard volume use {quote(volume)} NODE --accept-loss`"
     needed = [member for member in away if member.node is not None] if founder is None else [founder]
     if not needed:
         return f"Its other hosts have left the cluster. To continue, {last}."

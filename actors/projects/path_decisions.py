@@ -239,7 +239,8 @@ def decide_with_copies(
     if decision.source == path.source and by_content.kind in ("configs", "refused"):
         return by_content
     text = (
-        f"is used in place, where copies cannot include it; to move it into a volume, run `raftyard down -p {stack}` "
+        "is used in place, where copies cannot include it; to move it into a volume, "
+        f"run `raftyard down -p {shlex.quote(stack)}` "
         f"on the server that has {decision.source}, and then there: {options.command} --import-data"
     )
     return Decision("refused", text)

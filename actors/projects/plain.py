@@ -17,6 +17,7 @@ from ..parsing.compose.environment import resolve_environments
 from ..parsing.compose.merging import merge_files
 from ..parsing.compose.profiles import apply_profiles
 from ..parsing.errors import InvalidCall
+from ..parsing.printable import printable
 from .binds import relative_sources
 from .docker_compose import installation_advice
 from .file import WrongFile, read_document, with_variables
@@ -49,7 +50,7 @@ def read_plain(
     try:
         apply_profiles(document, profiles, variables)
     except InvalidCall as error:
-        raise WrongFile(f"{label}: {error.message}\n  at {error.path}\n  {error.hint}") from None
+        raise WrongFile(f"{label}: {error.message}\n  at {printable(error.path)}\n  {error.hint}") from None
     resolve_environments(document, variables)
     written = deepcopy(document)
     for service in document["services"].values():

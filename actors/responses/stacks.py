@@ -68,7 +68,8 @@ class StackDocument(TypedDict):
     document: str
     """The file as it was deployed, if it was sent as YAML and the services have not changed since. Otherwise, it is
     generated from their settings, or is empty if there are too many. Credentials are hidden, and keep their values if
-    the file is sent back. A token that may not deploy the stack gets a generated file without values."""
+    the file is sent back. A token that may not deploy the stack gets a generated file without values, or an empty one
+    if that would be invalid."""
     variables: dict[str, str]
     """The values of its variables."""
 

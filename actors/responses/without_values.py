@@ -3,17 +3,17 @@ the service, and for plans that are printed. The answers themselves stay unchang
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, TypeVar, cast
 
 from ..state.specs.public_fields import hide_changed_value, hide_values
+from .plans import PlannedServiceView, PlanView, SpecChange
+from .services import ServiceSummary
+from .stacks import StackDetail
 
-if TYPE_CHECKING:
-    from .plans import PlannedServiceView, PlanView, SpecChange
-    from .services import ServiceSummary
-    from .stacks import StackDetail
+Service = TypeVar("Service", bound=ServiceSummary)
 
 
-def service_without_values[Service: ServiceSummary](service: Service) -> Service:
+def service_without_values(service: Service) -> Service:
     """Hide the values in the spec of a service, and in its earlier specs."""
     shown: dict[str, Any] = {**service, "spec": hide_values(service["spec"])}
     if "earlier" in shown:
@@ -40,7 +40,8 @@ def plan_without_values(plan: PlanView) -> PlanView:
 
 
 def _hide_planned_service(service: PlannedServiceView) -> PlannedServiceView:
-    shown = service | {"changes": [_hide_change(change) for change in service["changes"]]}
+    shown = service.copy()
+    shown["changes"] = [_hide_change(change) for change in service["changes"]]
     if "spec" in service:
         shown["spec"] = hide_values(service["spec"])
     return shown
@@ -49,7 +50,7 @@ def _hide_planned_service(service: PlannedServiceView) -> PlannedServiceView:
 def _hide_change(change: SpecChange) -> SpecChange:
     before = hide_changed_value(change["before"], change["field"])
     after = hide_changed_value(change["after"], change["field"])
-    return change | {"before": before, "after": after}
+    return {**change, "before": before, "after": after}
 
 
 def _hide_settings(keys: dict[str, Any]) -> dict[str, Any]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from shlex import quote
 
 from ..problems.words import some
 from ..responses import ProblemView, RolloutView, ServiceRollout
@@ -107,7 +108,7 @@ def _wait_for_run(view: RolloutView, job: str) -> None:
     if view["state"] == "failed":
         return
     progress = f"waiting for {describe_run(job, 'remove')}"
-    command = f"raftyard service remove {job}"
+    command = f"raftyard service remove {quote(job)}"
     view["services"].append({"name": job, "state": "in-progress", "progress": progress, "ending_command": command})
     view.update({"state": "in-progress", "is_final": False, "message": view["message"] or progress})
 
@@ -120,7 +121,7 @@ def _is_returning(departure: DepartureFacts) -> bool:
 
 def _describe_departure(departure: DepartureFacts) -> str:
     if departure.get("is_job"):
-        return f"{_AFTER_RUN} (to end it now: raftyard service remove {departure['name']})"
+        return f"{_AFTER_RUN} (to end it now: raftyard service remove {quote(departure['name'])})"
     if departure["opened_by"] and departure["phase"] == "stopped":
         return f"stays stopped, because {departure['opened_by']} has opened its data"
     if departure["phase"] == "stopped":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from shlex import quote
 
 from raftyard.actors.errors import Conflict
 
@@ -24,7 +25,7 @@ def choose_replica(service: str, slot: int | None, tasks: list[Answer]) -> Answe
         # One that serves clients is a better choice than one that is about to be replaced.
         return min(chosen, key=lambda task: (task["desired"] != "RUNNING", task.get("health") == "unhealthy"))
     others = ", ".join(task["name"] for task in running[:5])
-    hint = f"running: {others}" if others else f"see why with `raftyard service inspect {service}`"
+    hint = f"running: {others}" if others else f"see why with `raftyard service inspect {quote(service)}`"
     raise Conflict(f"{service if slot is None else f'{service}.{slot}'} is not running", hint=hint)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from shlex import quote
 
 from falcon import Request, Response
 from msgspec.structs import asdict, replace
@@ -45,6 +46,6 @@ def _select_stacks(req: Request, cluster: str) -> tuple[str, ...] | None:
         raise NoRight(
             f"requests can contain secrets, so reading them needs the right admin or deploy:{stack}; "
             f"token {caller.name} only has {', '.join(sorted(caller.rights))}",
-            f"an administrator can create a token with this right: raftyard token create NAME --deploy {stack}",
+            f"an administrator can create a token with this right: raftyard token create NAME --deploy {quote(stack)}",
         )
     return (stack,) if stack else own

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from pathlib import Path
+from shlex import quote
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -72,7 +73,7 @@ def _point_out_bare_name(file: str) -> None:
         meant = {"now": "--now", "show": "--show", "list": "--show", "stop": "--stop"}.get(file)
         other = f"did you mean `raftyard backup {meant}`?"
         if meant is None:
-            other = f"for a volume, use `raftyard volume backup {file}`"
+            other = f"for a volume, use `raftyard volume backup {quote(file)}`"
         echo_wrapped(f"raftyard: {file} is taken as the file for a backup without volumes; {other}", err=True)
 
 

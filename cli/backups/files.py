@@ -14,6 +14,7 @@ import zipfile
 import zlib
 from datetime import UTC, datetime
 from pathlib import Path
+from shlex import quote
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
@@ -102,7 +103,8 @@ def backup(folder: Path, file: Path, cipher: Cipher | None = None) -> str:
     except (OSError, sqlite3.Error, StorageBroken) as error:
         raise CannotCopy(f"no backup was made: {error}") from error
     entries = sum(len(log.terms) or log.first_index - 1 for _, log in copies)
-    said = f"{file}: {counted(len(copies), 'cluster')}, {entries} entries; restore it with: raftyard restore {file}"
+    advice = f"restore it with: raftyard restore {quote(str(file))}"
+    said = f"{file}: {counted(len(copies), 'cluster')}, {entries} entries; {advice}"
     if cipher is not None:
         said += f"\nit is encrypted, and cannot be restored without the key {cipher.id} in KEY_FILE"
     return "\n".join((*notes, said))
@@ -213,14 +215,14 @@ def restore(file: Path, folder: Path, cipher: Cipher | None = None) -> str:
     if "0" not in groups:
         return f"{restored}; open it in your program with the name {groups[0]} and data={str(folder)!r}"
     if not had_hosts:
-        return f"{restored}; start it with: raftyard serve --data {folder}"
+        return f"{restored}; start it with: raftyard serve --data {quote(str(folder))}"
     nodes = ", ".join(node.name for node in copies[-1][0].nodes)
     return "\n".join(
         (
             f"{restored}, with all services, service calls and settings",
             f"nodes of cluster 0: {nodes}; each host that joins adds a new one",
             "the former hosts cannot take part; stop them, or they will continue as a separate cluster",
-            f"start it with: raftyard init --data {folder}",
+            f"start it with: raftyard init --data {quote(str(folder))}",
         )
     )
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from shlex import quote
 
 import click
 
@@ -43,7 +44,7 @@ def _add(client: Client, receiver: str, name: str, heartbeat: bool) -> None:
     body = {"url": receiver, "name": name, **({"is_heartbeat": True} if heartbeat else {})}
     added = client.ask_server("POST", "receivers", body, timeout_s=SENDS_S)
     what = "will get a request every 30 seconds while all is well" if heartbeat else "will be notified"
-    click.echo(f"{added['name']} {what}; try it: raftyard notify test {added['name']}")
+    click.echo(f"{added['name']} {what}; try it: raftyard notify test {quote(added['name'])}")
 
 
 @notify.command("list")

@@ -13,12 +13,14 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from shlex import quote
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 import click
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.portable.parallel import count_workers, start_pool
+from raftyard.actors.portable.terminals import unescaped
 from raftyard.actors.storage.text_files import read_text
 
 from ..client.declaring import Commands
@@ -308,7 +310,7 @@ class _Progress:
             bar = "#" * round(30 * share)
             rate = f"{campaign.done} seeds, {campaign.rate:.1f}/s, {campaign.left_s:.0f} s left"
             text = f"[{bar:<30}] {share:4.0%}  {rate}"
-            click.echo(f"\r{text:<90}", nl=False, err=True)
+            click.echo(f"\r{printable(text):<90}", unescaped(sys.stderr), nl=False)
 
     def end(self) -> None:
         if self._is_shown:
@@ -454,7 +456,7 @@ def _show(name: str, whole: bool) -> None:
         return
     click.echo(f"{story.title}\n")
     click.echo(textwrap.fill(story.about, width=100))
-    click.echo(f"\nrun it: raftyard scenario run {name} -v")
+    click.echo(f"\nrun it: raftyard scenario run {quote(name)} -v")
 
 
 @scenario.command("schema")

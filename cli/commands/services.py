@@ -89,8 +89,8 @@ def _details(shown: Answer) -> Iterator[str | Rows]:
         yield "; ".join(filter(None, (f"{update['state'].replace('_', ' ')}: {replaced}", waiting, message)))
         if update["state"].endswith("paused"):
             if update.get("previous_ran", True):
-                yield f"undo it:  raftyard service rollback {shown['name']}"
-            yield f"continue: raftyard service resume {shown['name']}"
+                yield f"undo it:  raftyard service rollback {shlex.quote(shown['name'])}"
+            yield f"continue: raftyard service resume {shlex.quote(shown['name'])}"
     if shown.get("image_check", {}).get("state") == "checking":
         yield "looking for a newer image"
     if shown["replica_states"]:
@@ -156,7 +156,9 @@ service.add_alias(scale)
 def _explain_order(context: click.Context, parameter: click.Parameter, name: str | None) -> None:
     """Explain the order of the arguments to users who expect the image to follow, as with Docker."""
     if name is not None:
-        raise click.UsageError(f"the name comes first: raftyard service create {name} --image IMAGE", context)
+        raise click.UsageError(
+            f"the name comes first: raftyard service create {shlex.quote(name)} --image IMAGE", context
+        )
 
 
 @service.command("create")
@@ -173,7 +175,7 @@ def _create(client: Client, name: str, spec: Answer, is_waiting: bool, timeout_s
     try:
         made = client.ask("PUT", f"services/{name}", spec, version=0)
     except StaleVersion:
-        raise Failed(f"{name} already exists; change it with `raftyard service update {name}`") from None
+        raise Failed(f"{name} already exists; change it with `raftyard service update {shlex.quote(name)}`") from None
     echo_dangers(made.get("dangers", ()))
     click.echo(f"{name} created with {counted(made['replicas'], 'replica')}")
     _point_out_missing_image(name, spec)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import UTC, datetime
 from functools import cache
+from shlex import quote
 
 import click
 
@@ -82,9 +83,11 @@ def upgrade(client: Client, name: str, image: str | None, mount: str, detach: bo
         raise Failed(f"the upgrade has failed, and {name} keeps {service['spec']['image']}: {result['reason']}")
     click.echo(f"{name} now has {image}. In your Compose file, {result['edits']}.")
     if service["spec"].get("backups"):
-        click.echo(f"Back up the new volume:  raftyard volume backup {result['volume']}")
-    click.echo(f"Return to the old data:  raftyard service revert-upgrade {name}")
-    click.echo(f"Or delete the old data:  raftyard volume remove {result['former_volume']} --all-copies --accept-loss")
+        click.echo(f"Back up the new volume:  raftyard volume backup {quote(result['volume'])}")
+    click.echo(f"Return to the old data:  raftyard service revert-upgrade {quote(name)}")
+    click.echo(
+        f"Or delete the old data:  raftyard volume remove {quote(result['former_volume'])} --all-copies --accept-loss"
+    )
     _follow(client, name, MAX_START_S, lambda _: True)
 
 

@@ -19,7 +19,7 @@ def token() -> None:
 
 @token.command("create")
 @click.argument("name")
-@click.option("--read", is_flag=True, help="Allow read-only access to everything except secrets.")
+@click.option("--read", is_flag=True, help="Allow read-only access, without the values of variables and commands.")
 @click.option(
     "--deploy",
     "stacks",

@@ -60,7 +60,7 @@ def overview(
 
     With `scrolls`, the overview may be longer than `height`, and lists all services first.
     """
-    said = [printable(line) for text in summary(health) for line in text.split("\n")]
+    said = [printable(line) for line in summary(health)]
     most = len(said) if scrolls else max(3, height // 3)
     lines = [*said[:most], *([] if health["level"] in ("ok", "changing") else _leader(stats))]
     services = sorted(stats["services"], key=lambda service: (not service["pending"], service["name"]))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from shlex import quote
 from typing import TYPE_CHECKING
 
 import click
@@ -53,7 +54,9 @@ def _label(node: NodeDrain) -> str:
 
 def _report_node(node: NodeDrain) -> None:
     if node["can_reboot"]:
-        click.echo(f"{_label(node)} is drained, and can be rebooted; afterwards: raftyard node activate {node['id']}")
+        click.echo(
+            f"{_label(node)} is drained, and can be rebooted; afterwards: raftyard node activate {quote(node['id'])}"
+        )
     else:
         click.echo(f"{_label(node)} is drained, but a reboot would stop:")
     for reason in sorted(node["remaining"], key=lambda reason: reason["kind"] not in _STOPPED_BY_REBOOT):

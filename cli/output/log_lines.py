@@ -10,6 +10,8 @@ from itertools import groupby
 
 import click
 
+from raftyard.actors.portable.terminals import unescaped
+
 from ..wrapping import echo_wrapped
 from .printing import Answer
 
@@ -36,9 +38,10 @@ class LogPrinter:
 
     def echo(self, lines: Iterable[Answer]) -> None:
         for is_error, group in groupby(lines, lambda line: not self._like_compose and line.get("stream") == "stderr"):
-            is_terminal = (sys.stderr if is_error else sys.stdout).isatty()
+            stream = unescaped(sys.stderr if is_error else sys.stdout)
+            is_terminal = stream.isatty()
             text = "\n".join([self._format(line, is_terminal) for line in group])
-            click.echo(text, err=is_error, color=self._like_compose or None)
+            click.echo(text, stream, color=self._like_compose or None)
 
     def _format(self, line: Answer, is_terminal: bool) -> str:
         name, text = line["name"], line["text"]

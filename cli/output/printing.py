@@ -132,14 +132,15 @@ Layout = Table[Any] | Callable[[Any], Iterable[str | Rows]]
 
 
 def lay_out(layout: Layout, answer: Answer, output: str | None) -> list[str]:
-    """Format a response as lines. `output` is `name`, `wide`, or None for the default format."""
+    """Format a response as lines. `output` is `name`, `wide`, or None for the default format. A line break within a
+    line of the layout is part of a value, and is escaped."""
     lines = []
     for part in [Rows(layout, answer["results"])] if isinstance(layout, Table) else layout(answer):
         if isinstance(part, Rows):
             lines += part.lines(output)
         elif output != "name":
-            lines += [short for line in part.split("\n") for short in wrap_words(printable(line), terminal_width())]
-    return [printable(line) for text in lines for line in text.split("\n")]
+            lines += wrap_words(printable(part), terminal_width())
+    return [printable(line) for line in lines]
 
 
 def _readable(value: Any) -> Any:

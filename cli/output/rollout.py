@@ -27,7 +27,7 @@ from .health import described
 from .late_replicas import MAX_SERVICES, describe_late_replicas
 from .release_backups import describe_progress, echo_restore_advice
 from .release_summary import describe_failure
-from .screen import interruptible
+from .screen import draw, interruptible
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import (
@@ -236,7 +236,7 @@ class Screen:
     def clear(self) -> None:
         """Remove the progress from a terminal, because a summary takes its place."""
         if self._is_terminal and self._shown:
-            click.echo(f"\x1b[{len(self._shown)}F\x1b[J", nl=False, color=True)
+            draw(f"\x1b[{len(self._shown)}F\x1b[J")
         self._shown = ()
 
     def show(self, standings: tuple[Standing, ...]) -> None:
@@ -249,7 +249,7 @@ class Screen:
             columns = terminal_size().columns - 1
             # Move up to the first line, and rewrite each line.
             up = f"\x1b[{len(self._shown)}F" if self._shown else ""
-            click.echo(up + "\n".join(f"{shorten_words(line, columns)}\x1b[K" for line in lines) + "\x1b[J", color=True)
+            draw(up + "\n".join(f"{shorten_words(printable(line), columns)}\x1b[K" for line in lines) + "\x1b[J\n")
         else:
             before = {standing.service: standing.text for standing in self._shown}
             for standing, line in zip(standings, lines, strict=True):

@@ -12,7 +12,8 @@ from contextlib import contextmanager
 import click
 
 from raftyard.actors.errors import RaftyardError
-from raftyard.actors.portable.terminals import single_keys, wait_for_input
+from raftyard.actors.parsing.printable import printable
+from raftyard.actors.portable.terminals import single_keys, unescaped, wait_for_input
 
 from ..wrapping import shorten_words, terminal_size
 
@@ -31,7 +32,7 @@ def keep_showing(render: Callable[[int], list[str]], interval_s: float = 1.0) ->
     with interruptible():
         lines = render(terminal_size().lines)
         if sys.stdin.isatty() and sys.stdout.isatty():
-            _draw(render, lines, interval_s)
+            _show_on_screen(render, lines, interval_s)
         while True:
             click.echo("\n".join(lines))
             before = lines
@@ -52,7 +53,12 @@ def interruptible(message: str = "") -> Iterator[None]:
         raise click.exceptions.Exit(_INTERRUPTED) from None
 
 
-def _draw(render: Callable[[int], list[str]], lines: list[str], interval_s: float) -> None:
+def draw(text: str) -> None:
+    """Send control sequences to the terminal. Any text between them has to be `printable`."""
+    click.echo(text, unescaped(sys.stdout), nl=False, color=True)
+
+
+def _show_on_screen(render: Callable[[int], list[str]], lines: list[str], interval_s: float) -> None:
     first = 0
     with _keys() as keys_within, _other_screen():
         while True:
@@ -61,9 +67,9 @@ def _draw(render: Callable[[int], list[str]], lines: list[str], interval_s: floa
             last = max(0, len(lines) - page)
             start = min(first, last)
             visible = lines[start : start + page]
-            shown = "".join(f"{shorten_words(line, width - 1)}{CLEAR_LINE}\n" for line in visible)
+            shown = "".join(f"{shorten_words(printable(line), width - 1)}{CLEAR_LINE}\n" for line in visible)
             where = f"Lines {start + 1} to {start + page} of {len(lines)}. Scroll with the arrow keys, quit with q."
-            click.echo(HOME + shown + CLEAR_BELOW + (shorten_words(where, width - 1) if last else ""), nl=False)
+            draw(HOME + shown + CLEAR_BELOW + (shorten_words(where, width - 1) if last else ""))
             keys = keys_within(interval_s)
             if "q" in keys or "Q" in keys:
                 raise click.exceptions.Exit(0)
@@ -100,11 +106,11 @@ def _scrolled(key: str, start: int, page: int, last: int) -> int:
 @contextmanager
 def _other_screen() -> Iterator[None]:
     """Use the alternate screen of the terminal, so that the previous content is restored afterwards."""
-    click.echo(OTHER_SCREEN, nl=False)
+    draw(OTHER_SCREEN)
     try:
         yield
     finally:
-        click.echo(THIS_SCREEN, nl=False)
+        draw(THIS_SCREEN)
 
 
 @contextmanager

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from shlex import quote
 
 import click
 
@@ -33,7 +34,7 @@ def backups_shown(shown: Answer) -> list[str | Rows]:
     if key and key not in shown["problem"]:
         lines.append(f"Raftyard logs in with this line of ~/.ssh/authorized_keys on the backup server:\n{key}")
     more = shown.get("unlisted")
-    older = [f"{more} older backups are not listed. `restic snapshots --host {shown['name']}` shows their IDs."]
+    older = [f"{more} older backups are not listed. `restic snapshots --host {quote(shown['name'])}` shows their IDs."]
     return [*lines, Rows(BACKUPS, shown["results"]), *(older if more else ())]
 
 
@@ -141,7 +142,7 @@ def follow_restart(client: Client, running: dict[str, int]) -> None:
         if all(service["given_up"] for service in awaited):
             break
     if late:
-        advice = f"`raftyard service inspect {late[0]}` says why"
+        advice = f"`raftyard service inspect {quote(late[0])}` says why"
         raise Failed(f"the data was restored, but {some(late, 'service')} did not start again; {advice}")
 
 

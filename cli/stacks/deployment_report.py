@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from shlex import quote
 from typing import TYPE_CHECKING
 
 import click
@@ -164,7 +165,7 @@ def _name_uncertain_jobs(before: StackDetail, deployed: StackDetail, after: Stac
         if job["name"] in deployed.get("uncertain_jobs", ()) and job["version"] == versions.get(job["name"]):
             name = job["name"].removeprefix(f"{after['name']}_")
             why = f"{name} was not run again, because some files that it mounts could not be compared"
-            echo_note(f"{why}; if it has new work, use `raftyard up {name}`")
+            echo_note(f"{why}; if it has new work, use `raftyard up {quote(name)}`")
 
 
 def _echo_missing_settings(deployed: StackDetail, notes: Notes) -> None:

@@ -52,7 +52,7 @@ def echo_warnings(warnings: list[StackWarning], label: str, tell: Callable[[str]
             tell(printable(f"{label}: {path.removeprefix('$.')} is {why}"))
     unexplained = [warning for warning in warnings if not _is_explained(warning["path"])]
     if others := [warning for warning in unexplained if not is_wrong_extension(warning["path"])]:
-        tell(_describe_warnings(others, label))
+        tell(printable(_describe_warnings(others, label)))
 
 
 def _is_explained(path: str) -> bool:

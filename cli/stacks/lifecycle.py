@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from shlex import quote
 from typing import TYPE_CHECKING
 
 import click
@@ -53,7 +54,9 @@ def start(client: Client, selection: Selection, is_waiting: bool, timeout_s: flo
     for service in services:
         if not _has_stopped(service):
             name = service["name"]
-            advice = "" if service["spec"].get("replicas", 1) else f", but has no replicas: raftyard scale {name}=1"
+            advice = (
+                "" if service["spec"].get("replicas", 1) else f", but has no replicas: raftyard scale {quote(name)}=1"
+            )
             click.echo(f"{name} is not stopped{advice}")
     started = _start_services(client, services)
     if is_waiting:

@@ -230,7 +230,8 @@ class Takeover:
                 f"the takeover is unfinished: {', '.join(starting)} may still be importing or migrating data, so "
                 f"{self._name} is left running, and the containers of Docker Compose stay stopped\n"
                 "  to continue, repeat this command\n"
-                f"  to interrupt it and go back, run `raftyard down -p {self._name}`, then `docker compose up -d`"
+                f"  to interrupt it and go back, run `raftyard down -p {shlex.quote(self._name)}`, "
+                "then `docker compose up -d`"
             )
             return
         _echo(f"the takeover has failed; returning {self._name} to Docker Compose")
@@ -239,7 +240,7 @@ class Takeover:
             project.restore()
         except (Failed, RaftyardError) as error:
             _echo(f"that has failed, too: {error}")
-            _echo(f"no data was deleted; run `raftyard down -p {self._name}`, then `docker compose up -d`")
+            _echo(f"no data was deleted; run `raftyard down -p {shlex.quote(self._name)}`, then `docker compose up -d`")
             return
         if self._running:
             _echo("the containers of Docker Compose are running again")
@@ -273,7 +274,8 @@ class Takeover:
             raise Failed(
                 f"Docker Compose was started beside the stack {name}, so their data may differ\n"
                 f"  to keep the stack, run: docker rm -f {_names_of(running)}\n"
-                f"  to continue with the data of Compose, run `raftyard down -p {name}`; then repeat this command"
+                f"  to continue with the data of Compose, run `raftyard down -p {shlex.quote(name)}`; "
+                "then repeat this command"
             )
         files = running[-1].files
         known = [os.path.realpath(file) for file in compose_files(self._sources)]

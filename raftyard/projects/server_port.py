@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import socket
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
@@ -42,7 +43,7 @@ def free_server_port(client: Client, document: Mapping[str, Any], options: Acces
     words = [f"--set=PORT={other}", *[f"--set={name}={port}" for name, port in kept.items() if name not in settings]]
     is_private = host.is_here and is_loopback(settings.get("DEFAULT_HOST", "127.0.0.1"))
     if options.terminal is None or not options.is_up or not is_private:
-        options.tell(f"{conflict}; to move them, run this on each host: sudo raftyard install {' '.join(words)}")
+        options.tell(f"{conflict}; to move them, run this on each host: sudo raftyard install {shlex.join(words)}")
         return
     options.tell(f"{conflict}; they can move to port {other}, while all replicas keep running")
     if options.is_preview:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from secrets import token_hex
+from shlex import quote
 from time import monotonic, sleep
 
 from msgspec.structs import replace
@@ -156,7 +157,7 @@ class HostProcess:
     def command(self, secret: str) -> str:
         """Return the command with which others join by using this secret."""
         token = Token(public_key(self._file.key).encode(), secret)
-        return f"raftyard join {self._own.address} --token {token}"
+        return f"raftyard join {quote(self._own.address)} --token {token}"
 
     def close(self) -> None:
         """Stop sending and receiving."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from shlex import quote
+
 from ...standbys.sentences import causes
 from ...standbys.upgrading import UpgradeWatch
 from ...standbys.view import Member, condition_of
@@ -78,7 +80,7 @@ class MajorUpgrades(Controller):
             delays[MAX_OBSTACLE_MS] = f"the new version is still {notice}"
         elif upgrade.phase == "checking" and not watch.is_readable():
             why = "its primary does not admit the new version, perhaps because an older Raftyard has started it"
-            delays[MAX_OBSTACLE_MS] = f"{why}; run `raftyard service restart {upgrade.service} --wait` first"
+            delays[MAX_OBSTACLE_MS] = f"{why}; run `raftyard service restart {quote(upgrade.service)} --wait` first"
         is_pulling = self.leader.state.desired_tasks(upgrade.successor).before(TaskState.READY)
         if not watch.is_working() and (upgrade.refuses_clients or not is_pulling):
             delays[MAX_IDLE_MS] = f"it has made no progress for {MAX_IDLE_MS // 1_000} s while {upgrade.phase}{error}"

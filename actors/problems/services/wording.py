@@ -142,7 +142,7 @@ def _start(service: ServiceFacts) -> Found:
     what, answer = without_answer(decode_any(service.exit.reason.strip()))
     what, _, more = what.partition("\n")
     what, advice = split_details(what) if len(what) > LONG else (what, "")
-    reason = "\n".join(filter(None, (sentence(advice), sentence(answer), more)))
+    reason = " ".join(filter(None, (sentence(advice), sentence(answer), more)))
     return problem(
         "cannot-start",
         service=service.name,

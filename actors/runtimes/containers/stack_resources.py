@@ -6,6 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from shlex import quote
 from threading import Lock
 from typing import Any
 
@@ -182,7 +183,7 @@ class StackResources:
         if not self._exists(name):
             raise EngineRefused(
                 f"there is no volume {name}, which the stack declares as external: create it with `docker volume "
-                f"create {name}`"
+                f"create {quote(name)}`"
             )
 
     def _make_network(self, wanted: DesiredReplica, name: str, network: Network) -> str:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 
-from ...state.values.volume_backups import Snapshot
 from ...state.specs.service import ServiceSpec
 from ...state.specs.values_in_text import without_values
+from ...state.values.volume_backups import Snapshot
 from ..interface import BackupTask, EngineRefused
 from ..reasons import end_of_output
 from ..shell_scripts import read_script

@@ -17,14 +17,15 @@ from ...state.specs.public_fields import PUBLIC, extend_path, is_text
 from ...state.specs.service import ServiceSpec, tidied
 from ...state.specs.texts import with_texts
 
-NOT_COMPARED = "values", "this plan omits changed values of variables, commands and labels: its token may not see them"
-"""The warning in such a plan, as a path and a message."""
+VALUES = "values"
+NOT_COMPARED = "this plan omits changed values of variables, commands and labels: its token may not see them"
+"""The path and the message of the warning in such a plan."""
 _IDENTITIES = {
     **dict.fromkeys(("volumes", "secrets", "configs"), ("target",)),
     "domains": ("name", "path"),
     "backups": ("volume",),
 }
-"""The fields that identify an item of a list in all versions of a spec. Other items are identified by their position."""
+"""The fields that identify an item of a list in all versions of a spec. In other lists, its position does."""
 _CONTENT = ("content", "is_base64", "is_redacted")
 
 

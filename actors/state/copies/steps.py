@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from shlex import quote
+
 from msgspec.structs import replace
 
 from ..specs.volumes import Volume
@@ -127,7 +129,7 @@ def use_volume_or_copy(tables: ClusterTables, change: Change, command: UseVolume
     for task in tasks_with(tables, *pool.volumes).running().on(nodes.ready & ~nodes.with_health("broken")):
         if engine == pool.source:
             return Outcome(duplicate=True)
-        advice = f"`raftyard volume move {name} {node}` moves it without loss"
+        advice = f"`raftyard volume move {quote(name)} {quote(node)}` moves it without loss"
         raise Refused("in-use", f"{tables.services.all[task.service].name} runs {volumes.where(name)}; {advice}")
     has_copy = any(target.engine == engine and target.has_copy for target in pool.targets)
     if not command.accepts_loss:

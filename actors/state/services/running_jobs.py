@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from shlex import quote
+
 from ..rules import Rules
 from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables
@@ -57,7 +59,7 @@ def runs_once(service: Service) -> bool:
 
 def describe_run(job: str, ending_command: str) -> str:
     """Name the end of a run, in words that follow "waiting for"."""
-    return f"the running job {job} to finish (to end it now: raftyard service {ending_command} {job})"
+    return f"the running job {job} to finish (to end it now: raftyard service {ending_command} {quote(job)})"
 
 
 def interrupt_runs(tables: ClusterTables, change: Change, job: Service) -> None:

@@ -3,6 +3,8 @@ service whose new version waits."""
 
 from __future__ import annotations
 
+from shlex import quote
+
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import steps_of
@@ -59,7 +61,7 @@ def _check_service(tables: ClusterTables, service: Service) -> None:
     if spec.is_job:
         raise Refused("invalid", f"{name} is a job, whose replicas run together; restart the whole service")
     if not service.follows_older_order and (job := find_running_user(tables, service)):
-        advice = f"wait for its end, or end it with `raftyard stop {job.name}`"
+        advice = f"wait for its end, or end it with `raftyard stop {quote(job.name)}`"
         raise Refused("invalid", f"{name} may be in use by the running job {job.name}; {advice}")
     if service.has_active_update and not runs_older_version(tables, service):
         raise Refused("invalid", f"{name} is being updated, which replaces its replicas; wait until that has ended")

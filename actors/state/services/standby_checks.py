@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from shlex import quote
 
 from ..rules import Rules
 from ..specs.service import ServiceSpec, is_temporary
@@ -32,7 +33,7 @@ def check_standbys(
             _check_database(tables, stack, name, spec)
         elif before is not None and before.has_lost_place:
             why = f"the last primary of {name} has lost its data, so it would start empty without its standbys"
-            other = f"continue with one copy: raftyard volume use {before.volume} NODE --accept-loss"
+            other = f"continue with one copy: raftyard volume use {quote(before.volume)} NODE --accept-loss"
             raise Refused("busy", f"{why}; wait until one of them is the primary, or {other}")
     others = [other for other in tables.services if other.name not in specs and other.name not in leaving]
     others = [other for other in others if not is_temporary(other.spec)]
@@ -58,7 +59,11 @@ def _check_database(tables: ClusterTables, stack: str, name: str, spec: ServiceS
         is_unfounded = tables.databases[name].group.founder is not None and not tables.replicas_of(service).running()
         if before and now and before != now and not (is_unfounded and tables.rules >= Rules.DATABASES_ARE_UPGRADED):
             why = f"{name} cannot change from PostgreSQL {before} to {now} by a deployment"
-            advice = f"run `raftyard service upgrade {name} {spec.image}`" if now > before else f"keep version {before}"
+            advice = (
+                f"run `raftyard service upgrade {quote(name)} {quote(spec.image)}`"
+                if now > before
+                else f"keep version {before}"
+            )
             raise Refused("invalid", f"{why}; {advice}")
         return
     able = nodes.among(nodes.suitable(spec) & nodes.is_present)

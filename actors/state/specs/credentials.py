@@ -1,4 +1,4 @@
-"""Recognizes credentials in the texts of a spec, which responses hide.
+"""Recognizes credentials in the texts of a spec, which responses hide even from administrators.
 
 Secrets are the right place for passwords, but most images also read them from variables, and Compose files put them
 into commands. A hidden credential can be sent back, and then keeps its value. So what counts as a credential decides

@@ -6,6 +6,8 @@ database. Until that entry, the old group has every commit and the new one has n
 
 from __future__ import annotations
 
+from shlex import quote
+
 from msgspec.structs import replace
 
 from ..access import owners
@@ -74,7 +76,7 @@ def _resting_database(tables: ClusterTables, name: str) -> tuple[Service, Databa
         raise Refused("invalid", f"{name} has no standbys; name a database that has `standbys: 2`")
     for upgrade in tables.upgrades.active():
         if name in (upgrade.service, upgrade.successor):
-            cancel = f"raftyard service upgrade {upgrade.service} --cancel"
+            cancel = f"raftyard service upgrade {quote(upgrade.service)} --cancel"
             raise Refused("invalid", f"{upgrade.service} is being upgraded; wait for that, or run `{cancel}`")
     tables.volumes.moving.check_volume_is_idle(database.volume)
     return service, database
@@ -228,7 +230,9 @@ def _check_old_data(tables: ClusterTables, volume: str) -> None:
     if not copies:
         raise Refused("unknown-volume", f"the old data in {volume} has been removed, so there is no way back")
     if not any(engine in copies and tables.nodes.is_reachable(engine) for engine in volumes.engines_with(volume)):
-        advice = f"wait for its host, or choose another copy with `raftyard volume use {volume} NODE --accept-loss`"
+        advice = (
+            f"wait for its host, or choose another copy with `raftyard volume use {quote(volume)} NODE --accept-loss`"
+        )
         raise Refused("invalid", f"the last primary's copy of {volume} is not available; {advice}")
 
 

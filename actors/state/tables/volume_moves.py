@@ -13,6 +13,7 @@ restarts, the move returns to the first phase.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from shlex import quote
 from typing import Literal
 
 import msgspec
@@ -92,7 +93,7 @@ class MovingVolumes:
         """Raise Refused if a volume is being moved or restored."""
         move = self.move_of(volume)
         if move is not None and not move.problem:
-            cancel = f"cancel that with `raftyard volume move {volume} --cancel`"
+            cancel = f"cancel that with `raftyard volume move {quote(volume)} --cancel`"
             raise Refused("moving", f"{volume} is being moved to {move.node}; {cancel}")
         if volume in self.restoring:
             raise Refused("restoring", f"{volume} is being restored on {self.restoring[volume]}; wait for that")

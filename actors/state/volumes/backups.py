@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from shlex import quote
+
 import msgspec
 
 from ..rules import Rules
@@ -68,7 +70,7 @@ def _engine_with_data(tables: ClusterTables, name: str) -> str:
     if name in volumes.without_data:
         if is_directory(name) and name in volumes.places:
             raise Refused("no-data", f"{name} is missing or empty; mount its disk, or restore it if the data is lost")
-        raise Refused("no-data", f"{name} has no data, and waits for `raftyard volume restore {name}`")
+        raise Refused("no-data", f"{name} has no data, and waits for `raftyard volume restore {quote(name)}`")
     if name in volumes.moving.held:
         volumes.moving.check_volume_is_idle(name)
     if not volumes.copies(name):

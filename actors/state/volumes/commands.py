@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from shlex import quote
+
 import msgspec
 
 from ..rules import Rules
@@ -102,7 +104,7 @@ def _check_pool_source(tables: ClusterTables, name: str, engine: str) -> None:
     nodes, pool = tables.nodes, tables.volumes.pool_with(name)
     if pool is not None and engine == pool.source and not nodes.is_reachable(engine):
         for node in nodes.with_engine(*[target.engine for target in pool.targets if target.has_copy]):
-            advice = f"continue there first with `raftyard volume use {name} {node.name} --accept-loss`"
+            advice = f"continue there first with `raftyard volume use {quote(name)} {quote(node.name)} --accept-loss`"
             raise Refused("other-copy", f"this would also delete the copy on {node.name}; {advice}")
 
 
@@ -110,7 +112,7 @@ def other_copy_refusal(volume: str, node: str) -> Refused:
     """Build the refusal for an operation that would replace this node's copy of a volume."""
     found = f"{node} has another copy of {volume}, which may contain data that exists nowhere else"
     how = "delete its files there, and forget it" if is_directory(volume) else "delete it"
-    remove = f"{how} with `raftyard volume remove {volume} --node {node}`"
+    remove = f"{how} with `raftyard volume remove {quote(volume)} --node {quote(node)}`"
     return Refused("other-copy", f"{found}; choose another node, or {remove}")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from shlex import quote
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -76,9 +77,11 @@ def _check_volume(tables: ClusterTables, volume: str, target: str, node: str) ->
         why = f"{volume} is on all three hosts of {database.service}"
         raise Refused("unsuitable", f"{why}; to leave one of them, use `raftyard node drain NODE --move-volumes`")
     if volume in volumes.without_data:
-        raise Refused("no-data", f"{volume} has no data; use `raftyard volume restore {volume} --to {node}`")
+        raise Refused(
+            "no-data", f"{volume} has no data; use `raftyard volume restore {quote(volume)} --to {quote(node)}`"
+        )
     if len(volumes.engines_with(volume)) != 1:
-        choose = f"choose one with `raftyard volume use {volume} NODE`"
+        choose = f"choose one with `raftyard volume use {quote(volume)} NODE`"
         raise Refused("undecided", f"{volume} has different data {volumes.where(volume)}; {choose}")
     volumes.moving.check_volume_is_idle(volume)
     volumes.moving.check_deleted(target, volume, node)
@@ -87,7 +90,7 @@ def _check_volume(tables: ClusterTables, volume: str, target: str, node: str) ->
         raise other_copy_refusal(volume, node)
     for other in volumes.places:
         if overlap(volume, other) and volumes.engines_with(other) == volumes.engines_with(volume) != (target,):
-            hint = f"mount the same one in all services, or forget it with `raftyard volume remove {other}`"
+            hint = f"mount the same one in all services, or forget it with `raftyard volume remove {quote(other)}`"
             raise Refused("overlapping", f"{volume} shares files with the directory {other}; {hint}")
 
 

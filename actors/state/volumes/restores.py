@@ -7,6 +7,7 @@ they had.
 
 from __future__ import annotations
 
+from shlex import quote
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -47,7 +48,7 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
         raise Refused("unknown-backups", f"the backups of {name} are not known yet; try again in a moment")
     if record is None or snapshot is None:
         which = f"no backup {command.snapshot} of {name}" if command.snapshot else f"no backup of {name}"
-        raise Refused("no-backup", f"there is {which}; list them with `raftyard volume backups {name}`")
+        raise Refused("no-backup", f"there is {which}; list them with `raftyard volume backups {quote(name)}`")
     if tables.rules >= Rules.BACKUPS_KNOW_THEIR_GAPS and all(
         backup.volume != name for backup in backed_up(tables.services)
     ):
@@ -119,7 +120,7 @@ def check_no_backup_or_restore(record: BackupRecord) -> None:
     """Raise Refused if a backup or restore is under way. Jobs that nobody has asked for can be abandoned instead."""
     if record.job is not None and record.job.kind in ("backup", "restore") and not record.job.follows_restore:
         what = f"a {record.job.kind} of {record.volume} is under way"
-        cancel = f"`raftyard volume {record.job.kind} {record.volume} --cancel`"
+        cancel = f"`raftyard volume {record.job.kind} {quote(record.volume)} --cancel`"
         raise Refused("busy", f"{what}; try again when it has ended, or end it with {cancel}")
 
 

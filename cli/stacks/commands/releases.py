@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from shlex import quote
 from typing import TYPE_CHECKING
 
 import click
@@ -71,6 +72,8 @@ def releases(client: Client, selection: Selection) -> Answer:
         and (service := find_service(client, full_service_name(client, stack)))
     ):
         if "stack" not in service:
-            raise Invalid(f"{stack} belongs to no stack; `raftyard service inspect {stack} -o json` lists its versions")
+            raise Invalid(
+                f"{stack} belongs to no stack; `raftyard service inspect {quote(stack)} -o json` lists its versions"
+            )
         stack = service["stack"]
     return client.ask("GET", f"stacks/{stack}/releases")

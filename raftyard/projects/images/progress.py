@@ -6,6 +6,7 @@ import sys
 import time
 from collections.abc import Callable
 
+from raftyard.actors.portable.terminals import unescaped
 from raftyard.actors.problems.words import format_size
 
 _LOG_EVERY_S = 10.0
@@ -44,7 +45,8 @@ class UploadProgress:
 
     def _draw(self, line: str) -> None:
         if self._is_drawn:
-            _write(_ERASE_LINE + line)
+            unescaped(sys.stderr).write(_ERASE_LINE)
+            _write(line)
 
 
 def _write(text: str) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import closing
+from shlex import quote
 
 from ...interface import EngineRefused
 from ...resource_names import check_name
@@ -93,7 +94,7 @@ class Conversions:
         container refers to, even a stopped one."""
         for container, labels in self._pointers.list_users(name, even_stopped=True).items():
             if self._home not in map(labels.get, _OWN_CONTAINERS):
-                remedy = f"remove it with `docker rm --force {container}`, and deploy again"
+                remedy = f"remove it with `docker rm --force {quote(container)}`, and deploy again"
                 if container.endswith(OFFER):
                     remedy = "run `raftyard up` without `copies` first, and then add that line"
                 raise EngineRefused(f"the container {container} has the volume {name}: {remedy}")

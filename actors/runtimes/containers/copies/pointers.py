@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from shlex import quote
 from threading import RLock
 from typing import Any
 
@@ -136,7 +137,7 @@ def is_convertible(volume: Volume) -> bool:
 def name_taken(name: str) -> EngineRefused:
     return EngineRefused(
         f"this host has another volume {name}, which is not the copied one: save what you need from it, and then "
-        f"run `docker volume rm {name}` there"
+        f"run `docker volume rm {quote(name)}` there"
     )
 
 
