@@ -17,6 +17,7 @@ import msgspec
 
 from ..parsing.compose.pre_start import omit_inherited
 from ..parsing.compose.profiles import INACTIVE, NONE_ENABLED, record_choice
+from ..parsing.printable import printable
 from ..storage.text_files import decoded
 from .binds import Bind, binds_in, relative_sources
 from .compose_versions import ask_compose_version
@@ -313,7 +314,7 @@ def _place_and_hint(sources: Sources, stack: str) -> str:
                 service.setdefault("image", "built")
         read_stack(stack, document)
     except InvalidCall as error:
-        text = f"{error.message}\n  at {error.path}\n  {error.hint}"
+        text = f"{error.message}\n  at {printable(error.path)}\n  {error.hint}"
         raise WrongFile(f"{located(sources, error.path)}: {text}") from None
     except WrongFile:
         pass

@@ -116,7 +116,7 @@ class PlanView(TypedDict):
     """What the file would lack after the deployment, as in StackDetail."""
     dangers: NotRequired[list[Danger]]
     warnings: NotRequired[list[StackWarning]]
-    """For a stack, and if the plan omits changed values because the token may not see them."""
+    """For a stack, and for a service whose values the token may not compare."""
 
 
 _Ends = TypedDict("_Ends", {"from": str, "to": str})

@@ -15,6 +15,7 @@ from raftyard.actors.projects.loader import load
 from raftyard.actors.projects.project_names import find_project_name
 from raftyard.actors.projects.secrets import CopiedFile
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder
+from raftyard.actors.scheduling.preview.guesses import VALUES
 from raftyard.api.client import Client
 
 from ..client.lookups import find_stack
@@ -76,6 +77,8 @@ def _select_changed(
             if mounted["target"] == file.target:
                 mounted.update(content=definition["content"], is_base64=is_base64, is_redacted=False)
     planned = client.ask("POST", "plan", {"service": {"name": service["name"], "patch": patch}})
+    if any(warning["path"] == VALUES for warning in planned.get("warnings", ())):
+        return []  # This token may not compare them.
     fields = {change["field"] for affected in planned["services"] for change in affected["changes"]}
     return [file for file in files if f"{file.kind}.{file.target}" in fields]
 

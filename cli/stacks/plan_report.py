@@ -42,7 +42,7 @@ def echo_plan(
     more replicas would wait."""
     # Imported here, because other commands start faster without the types of answers.
     from raftyard.actors.responses.without_values import plan_without_values
-    from raftyard.actors.scheduling.preview.guesses import NOT_COMPARED, VALUES
+    from raftyard.actors.scheduling.preview.guesses import VALUES
 
     with naming(label):
         answer = client.ask("POST", "plan", body)
@@ -54,12 +54,12 @@ def echo_plan(
         echo_json(planned)
     else:
         warnings = planned.get("warnings", [])
-        of_file = [warning for warning in warnings if warning["path"] != VALUES]
-        echo_warnings(of_file, label)
+        echo_warnings([warning for warning in warnings if warning["path"] != VALUES], label)
         for line in _lines(with_node_names(client, planned, for_sentences=True)):
             echo_wrapped(line)
-        if of_file != warnings:
-            echo_wrapped(NOT_COMPARED)
+        for warning in warnings:
+            if warning["path"] == VALUES:
+                echo_wrapped(warning["message"])
         if missing := planned.get("missing_settings"):
             click.echo(describe_missing_settings(missing))
         echo_dangers(planned.get("dangers", ()), err=False)

@@ -7,7 +7,7 @@ import json
 import re
 from base64 import b64encode
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import chdir, closing, contextmanager
 from http.client import HTTPConnection
 from itertools import product
 from typing import Any
@@ -361,6 +361,22 @@ def test_a_deploy_token_keeps_the_values_of_its_own_stack_only(shop: Shop) -> No
 def test_a_read_token_gets_a_file_with_the_names_of_variables(shop: Shop) -> None:
     answer = json.loads(shop.ask(shop.reader, "GET", "/clusters/0/stacks/blog/document")[1])
     assert "image: blog" in answer["document"] and "<hidden>" in answer["document"]
+
+
+def test_a_read_token_is_not_told_that_a_file_has_changed_because_it_cannot_compare_it(shop: Shop, tmp_path) -> None:
+    file = "name: files\nservices: {web: {image: web, configs: [main]}}\nconfigs: {main: {file: main.cf}}"
+    (tmp_path / "compose.yaml").write_text(file)
+    (tmp_path / "main.cf").write_text(MARKER)
+
+    def run(token: str, *words: str) -> str:
+        return shop.served.run(*words, env={"RAFTYARD_TOKEN": token}).output
+
+    with chdir(tmp_path):
+        run(ADMIN, "up", "--no-wait")
+        assert "has changed" not in run(shop.reader, "status")
+        (tmp_path / "main.cf").write_text(OTHER_MARKER)
+        assert "has changed" in run(ADMIN, "status")
+        run(ADMIN, "down", "--yes")
 
 
 @pytest.mark.parametrize("options", [(), ("--json",)])

@@ -18,8 +18,9 @@ from ...state.specs.service import ServiceSpec, tidied
 from ...state.specs.texts import with_texts
 
 VALUES = "values"
+"""The path of the warning in such a plan. Its message depends on whether the plan is for a whole spec or a patch."""
 NOT_COMPARED = "this plan omits changed values of variables, commands and labels: its token may not see them"
-"""The path and the message of the warning in such a plan."""
+PATCH_NOT_COMPARED = "all hidden values in this patch count as changed: its token may not see the stored ones"
 _IDENTITIES = {
     **dict.fromkeys(("volumes", "secrets", "configs"), ("target",)),
     "domains": ("name", "path"),
