@@ -7,7 +7,7 @@ same reasons, so ordinary words, paths and addresses stay, without which these w
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from functools import lru_cache
 
 import msgspec
 
@@ -51,11 +51,14 @@ def _without_program(path: str, text: str) -> str:
     return text if program is None else text[program.end() :]
 
 
-def _list_pieces(text: str) -> Iterator[str]:
-    """Yield the words of a text and their parts, such as the password in a URL, if they could be credentials."""
+@lru_cache(256)
+def _list_pieces(text: str) -> tuple[str, ...]:
+    """List the words of a text and their parts, such as the password in a URL, if they could be credentials. The result
+    is cached, because a config can be long, and a check can fail every second."""
+    pieces = []
     for word in dict.fromkeys(text.split()):
         if _ORDINARY.fullmatch(word):
             continue
-        for piece in (word, *_SEPARATORS.split(word)):
-            if len(piece) >= MIN_LENGTH and not _ORDINARY.fullmatch(piece):
-                yield piece
+        parts = word, *_SEPARATORS.split(word)
+        pieces += [part for part in parts if len(part) >= MIN_LENGTH and not _ORDINARY.fullmatch(part)]
+    return tuple(dict.fromkeys(pieces))
