@@ -45,14 +45,14 @@ class Servers:
             process.communicate()
 
 
-def requests(port: int, clients: int, for_s: float, *, anew: bool = False) -> int:
+def requests(port: int, clients: int, for_s: float, *, anew: bool = False, host: str = "127.0.0.1") -> int:
     """How many requests are answered when each client sends the next one at once; anew: on a new connection each."""
     asked = LAST_REQUEST if anew else REQUEST
     poller = select.epoll()
     sockets: dict[int, socket.socket] = {}
 
     def connect() -> None:
-        connection = socket.create_connection(("127.0.0.1", port))
+        connection = socket.create_connection((host, port))
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sockets[connection.fileno()] = connection
         poller.register(connection.fileno(), select.EPOLLIN)

@@ -36,10 +36,10 @@ Proxy = tuple[int, int]
 
 
 @contextlib.contextmanager
-def ours(ports: list[int]) -> Iterator[Proxy]:
-    """The proxy that a Raftyard starts."""
+def ours(ports: list[int], host: str = "127.0.0.1") -> Iterator[Proxy]:
+    """The proxy that a Raftyard starts, listening at this address."""
     with TemporaryDirectory() as data:
-        proxy = ProxyProcess(Path(data))
+        proxy = ProxyProcess(Path(data), host)
         backends = tuple(Backend(host="127.0.0.1", port=port) for port in ports)
         port = PublishedPort(
             cluster="0",

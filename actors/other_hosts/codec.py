@@ -6,7 +6,7 @@ from .. import messages as m
 from ..messages import drills, pools, uploads
 from ..messages.conditions import ShareConditions
 from ..messages.dns import AskAboutDns
-from ..messages.host import ShareRoutes
+from ..messages.host import FindGuards, ShareRoutes
 from ..messages.replicas import EndReplicas
 from ..messages.request_log import CountRequests, ReadRequests
 from ..requests import TransferRequest
@@ -38,6 +38,7 @@ MESSAGES: tuple[type, ...] = (
     *(m.MeasureMemory, m.MemoryReport),
     *(ReadRequests, CountRequests),
     EndReplicas,
+    FindGuards,
 )
 FIRST_NAMES: dict[type, str] = {
     m.EventReport: "Happened",

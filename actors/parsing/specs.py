@@ -267,6 +267,8 @@ def _rule_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
         yield InvalidCall("$.placement.tied_to", "these are not names of nodes", hint)
     if place.taken_over and place.taken_over.nodes and not _are_node_names(place.taken_over.nodes):
         yield InvalidCall("$.placement.taken_over.nodes", "these are not names of nodes", "omit taken_over to keep it")
+    if place.guarded and not _are_node_names(place.guarded.nodes):
+        yield InvalidCall("$.placement.guarded.nodes", "these are not names of nodes", "omit guarded to keep it")
     for i, attribute in enumerate(place.preferences):
         fault = constraints.fault_of_attribute(attribute)
         if fault:

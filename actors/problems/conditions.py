@@ -18,6 +18,8 @@ _KINDS = {
     "firewall": "firewall-lost",
     "resolver": "dns-silent",
     "cipher": "cipher-missing",
+    "strangers": "strangers-refused",
+    "source": "clients-hidden",
 }
 _PROGRAMS = {"proxy": "The proxy", "haproxy": "HAProxy", "connector": "The connector"}
 
@@ -66,5 +68,7 @@ def describe_conditions(conditions: Sequence[Condition], outage: str) -> dict[st
     """Map each part of a host that does not work to a sentence. `outage` is why its engine does not respond."""
     found = {"engine": sentence(outage)} if outage else {}
     for condition in conditions:
+        if condition.part == "source":
+            continue  # The host works as well as its engine allows.
         found[condition.part] = f"{found.get(condition.part, '')} {sentence(describe(condition.fault))}".strip()
     return found

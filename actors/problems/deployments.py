@@ -17,7 +17,6 @@ from .allowing import refused, with_joint_setting
 from .kinds import problem
 from .loopback import is_loopback
 from .networking.published_ports import list_published_ports
-from .networking.visitors import checks_client_addresses
 from .volumes import unpaused_problems
 from .words import describe_addresses, some
 
@@ -61,7 +60,7 @@ def notes_on(
             kind = "answers-here" if is_local else "answers-others"
             reason = _advise_on_opening(real, published_at, domains_at[0]) if is_local else ""
             found.append(problem(kind, ports=describe_addresses(addresses), reason=reason) | {"addresses": addresses})
-    return found + [note for name, spec in real if (note := _hidden_clients_note(name, spec, published_at))]
+    return found
 
 
 def untrusted_notes(domains: Sequence[str]) -> list[ProblemView]:
@@ -83,24 +82,6 @@ def _advise_on_opening(services: Sequence[Service], published_at: str, web_host:
             "containers."
         )
     return "Restart the server with WEB_HOST=0.0.0.0 to open domains for other machines." if has_domains else ""
-
-
-def _hidden_clients_note(name: str, spec: ServiceSpec, published_at: str) -> ProblemView | None:
-    """Warn if a proxy or mail server gets its clients through the proxy for published ports."""
-    ports = [
-        port
-        for port in spec.ports
-        if port.published and port.mode == "ingress" and not port.proxy_protocol
-        if not is_loopback(port.host_ip or published_at)
-    ]
-    numbers = [(port.published, port.target or port.published) for port in ports]
-    targets = [mount.target for mount in spec.volumes] + [file.target for file in spec.configs]
-    if not ports or not checks_client_addresses((name, spec.image.rpartition("/")[2], *targets), numbers):
-        return None
-    protocol = "" if ports[0].protocol == "tcp" else f", protocol: {ports[0].protocol}"
-    address = f', host_ip: "{ports[0].host_ip}"' if ports[0].host_ip else ""
-    example = f"{{published: {numbers[0][0]}, target: {numbers[0][1]}{protocol}{address}, mode: host}}"
-    return problem("clients-hidden", service=name, example=example)
 
 
 def _simulated(services: Sequence[Service]) -> ProblemView:

@@ -15,6 +15,7 @@ import msgspec
 
 from ..causes.stored import subject_fields
 from ..parsing.printable import printable
+from ..programs.proxy.agreed import PROVIDE_STRANGER
 from ..responses import ProblemView
 
 Severity = Literal["error", "warning", "notice"]
@@ -123,6 +124,18 @@ KINDS: Mapping[str, Kind] = {
         reason="{reason} All ports keep working. Reinstall the Python package cryptography on that host, and restart "
         "its server.",
         command="raftyard host list",
+    ),
+    "strangers-refused": Kind(
+        severity="error",
+        sentence="Visitors from the internet cannot reach replicas through the proxy{where}.",
+        reason="{reason} The proxy connects from that address for them, so that services do not take them for "
+        "neighbours. Add it on that host.",
+        command=f"sudo {PROVIDE_STRANGER}",
+    ),
+    "clients-hidden": Kind(
+        severity="notice",
+        sentence="Visitors of published ports{where} seem to come from a private address.",
+        reason="{reason} Rules that trust private networks therefore let everyone in.",
     ),
     "hosts-divided": Kind(
         severity="error",
@@ -1076,12 +1089,6 @@ KINDS: Mapping[str, Kind] = {
         sentence="Browsers will warn about names that match {domains}.",
         reason="Raftyard cannot request a wildcard certificate from a public authority. Obtain one, and add it.",
         command=REPLACE_CERTIFICATE,
-    ),
-    "clients-hidden": Kind(
-        severity="notice",
-        sentence="{service} sees a private address instead of each client's address.",
-        reason="Rules that trust private networks let everyone in. To keep the address, write its ports as {example}, "
-        "with one replica per host and without start-first.",
     ),
     "stops-first": Kind(
         severity="notice",

@@ -135,6 +135,7 @@ class Placement(TypedDict, total=False):
     affinities: Sequence[Affinity] | None
     tied_to: list[str] | tuple[str, ...] | None
     taken_over: TakenOver | None
+    guarded: GuardedPorts | None
 
 
 class Platform(TypedDict, total=False):
@@ -152,6 +153,11 @@ class TakenOver(TypedDict, total=False):
     nodes: list[str] | tuple[str, ...] | None
     ports: bool | None
     networks: bool | None
+
+
+class GuardedPorts(TypedDict, total=False):
+    nodes: list[str] | tuple[str, ...] | None
+    ports: list[str] | tuple[str, ...] | None
 
 
 class RestartPolicy(TypedDict, total=False):

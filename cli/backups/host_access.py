@@ -16,6 +16,7 @@ from raftyard.actors.state import ClusterState
 from raftyard.actors.state.recovery import rewrite_specs
 from raftyard.actors.state.specs import constraints
 from raftyard.actors.state.specs.directories import contains
+from raftyard.actors.state.specs.guarded_ports import with_guarded
 from raftyard.actors.state.specs.service import ServiceSpec, on_nodes
 from raftyard.actors.state.specs.taken_over import with_taken_over
 from raftyard.actors.state.specs.ties import tie_of, with_tie
@@ -28,8 +29,8 @@ _IDENTITIES = ("node.name", "node.id", "node.hostname", "node.ip")
 
 
 def tie_to_new_host(state: ClusterState) -> None:
-    """Point ties, takeovers, and constraints that select particular machines at the nodes that remain after the
-    restore."""
+    """Point ties, takeovers, guarded ports, and constraints that select particular machines at the nodes that remain
+    after the restore."""
     names = tuple([node.name for node in state.nodes()])
     stacks = state.networking_table()
     for stack, networking in stacks.items():
@@ -40,6 +41,8 @@ def tie_to_new_host(state: ClusterState) -> None:
             spec = with_tie(spec, names, as_label=spec.placement.tied_to is None)
         if spec.placement.taken_over:
             spec = with_taken_over(spec, replace(spec.placement.taken_over, nodes=names))
+        if spec.placement.guarded:
+            spec = with_guarded(spec, replace(spec.placement.guarded, nodes=names))
         rules = [on_nodes(names) if _selects_machine(rule) else rule for rule in spec.placement.constraints]
         return replace(spec, placement=replace(spec.placement, constraints=tuple(rules)))
 

@@ -116,7 +116,7 @@ def _report_up(
 
     # Only now is it known which images declare volumes.
     after = find_stack(client, name) or deployed
-    for note in describe_differences(after, deployed.get("notes", ())):
+    for note in describe_differences(after):
         notes.tell(note)
     _warn_of_rejected_images(after)
     if before is not None:

@@ -1,6 +1,6 @@
 """Says what this machine's firewall does to the ports of Raftyard's proxy, which differs from what it does to Docker's.
 
-The server is not root, and cannot read these rules. Commands that run as root on its machine can.
+The server only reads the firewall for new ports. Commands that run as root on its machine check all of them.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from raftyard.actors.problems.loopback import is_loopback
+from raftyard.actors.problems.networking.firewall_rules import is_guarded_in_docker
 from raftyard.actors.problems.words import describe_addresses
 from raftyard.actors.state.specs.service import HostPort, ServiceSpec, has_docker_ports
 from raftyard.api.client import Client
@@ -22,7 +23,7 @@ from raftyard.projects.server_facts import describe_host
 
 from ..errors import Failed
 from ..system_command import SEARCHED, run
-from .firewall_rules import is_blocked_by_ufw, is_guarded_in_docker
+from .ufw_status import is_blocked_by_ufw
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ProblemView

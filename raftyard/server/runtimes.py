@@ -37,6 +37,7 @@ from raftyard.actors.ingress.domains.issuer import LocalIssuer
 from raftyard.actors.ingress.domains.publisher import Websites
 from raftyard.actors.ingress.domains.taken_ports import TakenPorts
 from raftyard.actors.ingress.ports.proxy_process import OTHER_FAMILY, ProxyProcess
+from raftyard.actors.ingress.ports.stranger_source import StrangerSource
 from raftyard.actors.other_hosts.host_table import HostTable
 from raftyard.actors.portable.machine import IS_WINDOWS
 from raftyard.actors.problems.words import counted
@@ -160,9 +161,12 @@ def _opened(settings: Settings, folder: Path, proxy: ProxyProcess) -> Runtimes:
     replica_ports: Callable[[], set[int]] = set
     engine_disks: Callable[[], tuple[Disk, ...]] = tuple
     if "container" in settings.runtime:
-        containers, node_engines = _container_engines(settings, folder, home, output)
+        containers, of_nodes = _container_engines(settings, folder, home, output)
+        node_engines |= of_nodes
         engines["container"] = containers
         proxy.gateway = containers.gateway
+        distinct = dict.fromkeys([containers, *of_nodes.values()])
+        proxy.strangers = StrangerSource([runtime.stranger_routes for runtime in distinct])
         replica_ports = containers.published_ports
         engine_disks = containers.disk.look_without_asking
     if "process" in settings.runtime:
@@ -232,7 +236,7 @@ def _is_own(address: str) -> bool:
 
 def _container_engines(
     settings: Settings, folder: Path, home: str, output: OutputStore
-) -> tuple[DockerRuntime, dict[str, Runtime]]:
+) -> tuple[DockerRuntime, dict[str, DockerRuntime]]:
     """Open the engine of this process, and the engines that individual nodes have. Raises EngineRefused."""
     # Imported only when used, because the SDK takes 0.2 s and 20 MiB.
     from raftyard.actors.runtimes.containers.client.address import EngineAddress, named_engine, usual_engine

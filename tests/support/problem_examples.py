@@ -150,6 +150,12 @@ EXAMPLES = {
     ),
     "The routes on 10.0.0.2 are outdated.": condition("routes", "they cannot be stored"),
     "The proxy on 10.0.0.2 forwards UDP with an outdated cipher.": condition("cipher", "it cannot load AES-SIV"),
+    "Visitors from the internet cannot reach replicas through the proxy on 10.0.0.2.": condition(
+        "strangers", "this machine lacks the address 192.88.99.1"
+    ),
+    "Visitors of published ports on 10.0.0.2 seem to come from a private address.": condition(
+        "source", "a rootless engine cannot have the address 192.88.99.1"
+    ),
     "HAProxy on 10.0.0.2 does not work.": condition("haproxy", "HAProxy does not answer"),
     "The firewall rules for containers on 10.0.0.2 are missing.": condition("firewall", "they are gone"),
     "There is no connection between the hosts 10.0.0.2 and 10.0.0.3.": condition("peers", "no answer", "10.0.0.3"),
@@ -324,9 +330,6 @@ EXAMPLES = {
     "The token ci expires in 14 days.": problem("token-expires", name="ci", when="expires in 14 days"),
     "web is published at localhost:8080, on this machine only.": note(),
     "web is published at 10.0.0.1:8080, also from other machines.": note(published_at="10.0.0.1"),
-    "mail sees a private address instead of each client's address.": notes_on(
-        [("mail", ServiceSpec(image="mail", ports=(HostPort(published=25, mode="ingress"),)))], ("container",), "", ()
-    )[1],
     "Each replica of db stops before the next one starts, although start-first is set.": notes_on(
         [("db", WITH_DATA)], ("container",), "", (), stopping_first=["db"]
     )[0],

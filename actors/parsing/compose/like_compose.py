@@ -60,7 +60,7 @@ class Findings(msgspec.Struct, frozen=True, kw_only=True):
     """What the client has found out about a project. Services have the names that they have in the file."""
 
     proxies: frozenset[str] = frozenset()
-    """The services whose `direct_ports` were chosen by `up`, and are not in the file."""
+    """The services for which the previous release's `up` has guessed `direct_ports`. The guess is ignored."""
     ranges: tuple[tuple[str, str, str], ...] = ()
     """(service, path, range) for the private address ranges in mounted files, which the server does not read."""
     project_paths: dict[str, Annotated[str, msgspec.Meta(max_length=MAX_PROJECT_PATH)]] = {}

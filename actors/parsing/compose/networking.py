@@ -154,16 +154,14 @@ class NetworkingReader:
     def finish_spec(self, draft: Draft) -> ServiceSpec:
         """Build the final spec of a service, as it is submitted to the state. Raises InvalidCall."""
         name = draft.name.removeprefix(f"{self._stack}_")
-        if self.is_dockers and name in self.stated.findings.proxies:
-            draft.fields.pop("direct_ports", None)  # The guess would override a stored `false`.
+        if name in self.stated.findings.proxies:
+            draft.fields.pop("direct_ports", None)
         spec = draft.spec()
         closes = self._find_ours(name, "ports") is None
         if has_limited_ports(spec, self._stack, closes=closes):
             self.stated.limited.add(name)
             if self._destination and not predates_limits(spec, self._last_spec(name), self._stack):
                 spec = limit_ports(draft, spec, self._notes)
-            if name in self.stated.findings.proxies and all(port.mode == "ingress" for port in spec.ports):
-                spec = msgspec.structs.replace(spec, direct_ports=None)  # It has no visitors after all.
         if self._start is not None:
             has_ports = bool(list_own_ports(spec)) and spec.direct_ports is not False
             spec = with_taken_over(spec, msgspec.structs.replace(self._start, ports=has_ports))

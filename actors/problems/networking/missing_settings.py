@@ -15,10 +15,8 @@ from ...parsing.compose.limited_ports import has_limited_ports
 from ...parsing.compose.networking import StatedNetworking
 from ...state.specs.direct_ports import has_direct_ports, is_proxied
 from ...state.specs.domains import list_own_ports
-from ...state.specs.port_publishers import needs_load_balancing
 from ...state.specs.redaction import spec_view
 from ...state.specs.service import ServiceSpec, has_docker_networks, has_docker_ports
-from .visitors import checks_client_addresses
 
 Settings = dict[str, Any]
 
@@ -42,8 +40,8 @@ def find_missing_settings(
         name, settings = full_name.removeprefix(f"{stack}_"), Settings()
         if full_name in to_mark:
             settings["placement"] = {"taken_over": {"ports": True}}
-        if requested.direct_ports is None or name in stated.findings.proxies:
-            settings |= _state_publisher(name, spec, is_dockers=is_dockers)
+        if requested.direct_ports is None:
+            settings |= _state_publisher(spec, is_dockers=is_dockers)
         settings |= _state_reading(name, spec, stated, is_dockers=is_dockers)
         if name in stated.limited:
             settings |= _state_open_ports(spec, stack, published_at)
@@ -59,24 +57,15 @@ def _exceeds_direct_ports(spec: ServiceSpec) -> bool:
     return len(public) < len(ports) or bool(ports and spec.domains)
 
 
-def _state_publisher(name: str, spec: ServiceSpec, *, is_dockers: bool) -> Settings:
+def _state_publisher(spec: ServiceSpec, *, is_dockers: bool) -> Settings:
     """Write the settings that keep a service's publisher. `is_dockers` says whether Docker would be the default on the
     new server."""
     modes = {port.mode for port in list_own_ports(spec)}
     if has_docker_ports(spec) or has_direct_ports(spec):
         return {"direct_ports": True} if "host" in modes and not is_dockers else {}
-    if "ingress" in modes and (is_dockers or _would_be_guessed(name, spec)):
+    if "ingress" in modes and is_dockers:
         return {"direct_ports": False}
     return {}
-
-
-def _would_be_guessed(name: str, spec: ServiceSpec) -> bool:
-    """Check whether `up` would choose Docker's ports for a new service with this spec."""
-    numbers = [(port.published, port.target or port.published) for port in spec.ports if is_proxied(port)]
-    if not numbers or needs_load_balancing(spec, spec.replicas):
-        return False
-    targets = [mount.target for mount in spec.volumes] + [file.target for file in spec.configs]
-    return checks_client_addresses((name, spec.image.rpartition("/")[2], *targets), numbers)
 
 
 def _state_reading(name: str, spec: ServiceSpec, stated: StatedNetworking, *, is_dockers: bool) -> Settings:

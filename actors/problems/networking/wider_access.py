@@ -17,6 +17,7 @@ from ...state.specs.service import (
     ServiceSpec,
     has_docker_networks,
     has_docker_ports,
+    has_imposed_ports,
     wanted_runtime,
 )
 from ...state.specs.taken_over import BEHIND_PROXY
@@ -70,7 +71,7 @@ class AccessComparison:
             yield "direct-ports-removed", moved
         if ports and self._were_closed(ports, old):
             yield "port-opened", f"The ports of {name} open, which its internal networks have kept closed."
-        if old and has_docker_ports(old) and spec.domains and not old.domains:
+        if old and has_imposed_ports(old) and spec.domains and not old.domains:
             yield "port-opened", f"Firewall rules in DOCKER-USER do not apply to visitors of the new domain of {name}."
         own_ports: dict[tuple[int, str], list[tuple[str, str]]] = {}
         if old:
@@ -124,16 +125,13 @@ class AccessComparison:
         return port.host_ip or (find_binding(spec, self._stack) if port.mode == "host" else "")
 
     def _compare_visitors(self, name: str, spec: ServiceSpec, old: ServiceSpec | None) -> Iterator[Effect]:
-        """Report a new domain or proxied port whose visitors the stack would trust. Such visitors have the address of
-        the network's gateway."""
-        entrances = _list_entrances(spec)
-        if old is not None and has_docker_networks(old) == has_docker_networks(spec):
-            known = set(_list_entrances(old))
-            entrances = [entrance for entrance in entrances if entrance not in known]
-        if not entrances or wanted_runtime(spec) != "container" or spec.network_mode == "host":
+        """Report a first domain whose visitors the stack would trust. Such visitors have the address of the network's
+        gateway."""
+        is_known = old is not None and _serves_domain(old) and has_docker_networks(old) == has_docker_networks(spec)
+        if is_known or not _serves_domain(spec) or wanted_runtime(spec) != "container" or spec.network_mode == "host":
             return
         if trust := self._find_trust(name, spec):
-            arrive = f"Visitors of {entrances[0]} of {name} will come from the network's gateway"
+            arrive = f"Visitors of the domain of {name} will come from the network's gateway"
             yield "visitors-trusted", f"{arrive}, and {trust}, so it may let everyone in."
 
     def _find_trust(self, name: str, spec: ServiceSpec) -> str:
@@ -190,12 +188,8 @@ def _list_networks(stack: str, specs: Specs) -> dict[str, Network]:
     return networks
 
 
-def _list_entrances(spec: ServiceSpec) -> list[str]:
-    """Name the ways by which other machines reach a service through the proxy."""
-    entrances = ["the domain"] if any(not domain.redirect for domain in spec.domains) else []
-    proxied = [port for port in spec.ports if port.mode == "ingress" and not port.proxy_protocol]
-    public = [port for port in proxied if not is_loopback(port.host_ip)]
-    return entrances + [f"port {port.published or port.target}/{port.protocol}" for port in public]
+def _serves_domain(spec: ServiceSpec) -> bool:
+    return any(not domain.redirect for domain in spec.domains)
 
 
 def _is_closed(port: HostPort, spec: ServiceSpec) -> bool:

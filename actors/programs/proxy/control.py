@@ -21,6 +21,10 @@ gates to those by which all hosts know them, where these differ. Answers also ha
 A port's `names` are the host, port and name of each replica. Its `versions` are the host, port, service number and
 template of each replica, and of each gate once for every version behind it. While it `has_canary`, they take turns.
 
+Strangers reach the replicas at a port's `stranger_hosts` from the address in `strangers.py`. Its `neighbour_gates` are
+the keys of the hosts that can be told which datagrams come from private addresses. After an upgrade is undone, this
+proxy serves the previous release's program, which sends neither field.
+
 With `packages`, the proxy loads AES-SIV from these directories. `siv_problem` answers why it could not; it is empty
 after a success, and null before the attempt. A port's `siv_gates` are the keys of the hosts that have loaded it.
 """
@@ -230,8 +234,9 @@ class OpenPorts:
             port = self._open[protocol, number, hosts] = self._port(protocol, sockets)
         port.replicas.belong_to(wanted["name"])
         siv_gates = wanted["siv_gates"] if self._siv_problem == "" else ()
+        neighbour_gates = wanted.get("neighbour_gates", ())
         elsewhere: list[Address] = [
-            (host, at, Pass(key, wanted["name"], certificate, key in siv_gates))
+            (host, at, Pass(key, wanted["name"], certificate, key in siv_gates, key in neighbour_gates))
             for host, at, key, certificate in wanted["elsewhere"]
         ]
         port.serve(_replicas(wanted) + elsewhere)
@@ -278,12 +283,14 @@ def _replicas(port: dict[str, Any]) -> list[Address]:
 
 
 def _describe_replicas(replicas: PortReplicas, wanted: dict[str, Any]) -> None:
-    """Give the replicas of a port their names and versions."""
+    """Give the replicas of a port their names and versions, and mark the ones that see strangers."""
     names = {(host, port): name for host, port, name in wanted["names"]}
     versions: dict[Endpoint, list[tuple[int, int]]] = {}
     for host, port, number, template in wanted["versions"]:
         versions.setdefault((host, port), []).append((number, template))
+    stranger_hosts = frozenset(wanted.get("stranger_hosts", ()))
     for replica in replicas.current:
+        replica.sees_strangers = replica.pass_ is None and replica.address[0] in stranger_hosts
         name = names.get(replica.address) if replica.pass_ is None else f"@{replica.address[0]}"
         replica.header = header_naming(name) if name else b""
         replica.versions = frozenset(versions.get(replica.address, ()))

@@ -18,6 +18,8 @@ from .siv_cipher import SivCipher
 QUESTION, ANSWER = b"\x01", b"\x02"
 """The directions."""
 WITH_SIV = {QUESTION: b"\x03", ANSWER: b"\x04"}
+NEIGHBOUR = b"+"
+"""Precedes the name of the port in a question whose client has a private address."""
 _CHANNEL = 8
 
 

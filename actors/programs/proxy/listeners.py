@@ -11,6 +11,7 @@ from functools import cache
 from .agreed import OVERDUE_S
 from .connections import Shared
 from .dialing import Dialer
+from .forwarding import address_of
 from .loop import IN, last_error
 from .next_replica import Address, Replica
 from .sticky import group_of
@@ -185,7 +186,7 @@ class StreamPort:
         """Move a connection with a sticky session if its group now has another replica, and for no other reason."""
         replica_of = cache(self._dialer.sticky)
         for connection in self.replicas.sessions():
-            if (group := group_of(connection.client.socket)) and (replica := replica_of(group)):
+            if (group := group_of(address_of(connection.client.socket))) and (replica := replica_of(group)):
                 connection.client.may_move = replica is not connection.replica
 
     def _rescue(self, host: Replica) -> None:
@@ -211,7 +212,7 @@ class StreamPort:
         share = -(-sum(len(replica.sessions) for replica in replicas) // max(1, len(replicas)))
         for replica in replicas:
             for connection in tuple(replica.sessions)[share:]:
-                if not (self._dialer.has_groups and group_of(connection.client.socket)):
+                if not (self._dialer.has_groups and group_of(address_of(connection.client.socket))):
                     connection.client.may_move = True
 
     def traffic(self) -> Traffic:

@@ -7,24 +7,14 @@ proxies agree without a table, and when a replica ends, only its own groups move
 
 from __future__ import annotations
 
-import socket
 from zlib import crc32
 
 from .agreed import SOURCES
-from .forwarding import Forwarded
 from .next_replica import Endpoint, Replica
 
-_INTRODUCED = f"PROXY TCP4 {SOURCES}".encode()
 
-
-def group_of(client: object) -> str:
-    """Return the address of a client's group, or an empty string if the client has no sticky session."""
-    if isinstance(client, Forwarded):
-        return client.introduction.split()[2].decode() if client.introduction.startswith(_INTRODUCED) else ""
-    try:
-        address: str = client.getpeername()[0] if isinstance(client, socket.socket) else ""
-    except OSError:
-        return ""
+def group_of(address: str) -> str:
+    """Return the group of the client with this address, or an empty string if the client has no sticky session."""
     return address if address.startswith(SOURCES) else ""
 
 

@@ -9,6 +9,8 @@ from msgspec import structs
 
 from ...messages import AskMetrics, DescribeReplicas, MeasureMemory, MemoryReport, NodeAnswer
 from ...messages.drills import BlockTraffic
+from ...messages.host import FindGuards
+from ...problems.networking.firewall_rules import Guard
 from ...runtimes.interface import (
     DesiredReplica,
     Kind,
@@ -91,6 +93,8 @@ class EngineQuestions:
                 self._check_access(question)
             case DescribeAccess():
                 self._describe_access(question)
+            case FindGuards():
+                self._find_guards(question)
             case BlockTraffic():
                 self._block_traffic(question)
             case AskMetrics():
@@ -258,6 +262,13 @@ class EngineQuestions:
             self._context.send(question.reply_to, NodeAnswer(ref=question.ref, node=question.engine, value=value))
 
         self._calls.run(Runtime.host_access, lane="read", then=done)
+
+    def _find_guards(self, question: FindGuards) -> None:
+        def done(result: CallResult[tuple[Guard, ...]]) -> None:
+            value = result.reason if result.problem else result.value
+            self._context.send(question.reply_to, NodeAnswer(ref=question.ref, node=question.name, value=value))
+
+        self._calls.run(Runtime.find_guards, question.ports, lane="read", then=done)
 
     def _block_traffic(self, order: BlockTraffic) -> None:
         """Take this host off the network for a drill. No answer could be sent afterwards, so the request is answered

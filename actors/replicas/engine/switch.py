@@ -26,6 +26,7 @@ from ...messages import (
     ReceiveVolume,
     RemoveEngineVolume,
 )
+from ...messages.host import FindGuards
 from ...messages.replicas import empty_output_page
 from ...messages.uploads import OpenUpload, SurveyImage, UploadPart
 from ...system import Actor
@@ -77,7 +78,7 @@ class EngineSwitch(Actor):
                 | ReceiveVolume()
             ):
                 self.context.send(self._engine_of(message.cluster, message.node), message)
-            case CheckAccess() | CheckLogin() | SurveyImage() | OpenUpload() | UploadPart():
+            case CheckAccess() | CheckLogin() | FindGuards() | SurveyImage() | OpenUpload() | UploadPart():
                 self.context.send(self._shared, message)
             case NodesHere():
                 for engine in self._engines:

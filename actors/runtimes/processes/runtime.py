@@ -48,6 +48,7 @@ from ...causes.stored import encode
 from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
 from ...messages.replicas import OutputPage
+from ...problems.networking.firewall_rules import Guard, PortNumbers
 from ...programs import launcher
 from ...state.specs.containers import Healthcheck, Logging
 from ...state.specs.service import ServiceSpec
@@ -545,6 +546,9 @@ class ProcessRuntime:
 
     def block_traffic(self, outage: HostOutage, is_trial: bool) -> None:
         raise EngineRefused("only a container engine can change the firewall")
+
+    def find_guards(self, ports: tuple[PortNumbers, ...]) -> tuple[Guard, ...]:
+        return ("none",) * len(ports)
 
     def find_neighbours(self, stack: str, networks: tuple[str, ...]) -> dict[str, list[str]]:
         return {}

@@ -23,6 +23,7 @@ import msgspec
 from ...messages import ChannelTarget, ReadOutput
 from ...messages.drills import HostOutage
 from ...messages.replicas import OutputPage
+from ...problems.networking.firewall_rules import Guard, PortNumbers, find_guard
 from ...raft.events import RandomStream
 from ...standbys.driver import TALK
 from ...state.specs.domains import DEFAULT_PORT
@@ -178,6 +179,8 @@ class SimulatedEngine:
         """The disk of its host. While that is full or read-only, no replica can be created."""
         self.refuses_mounts = ""
         """Why containers with host directories are refused. Empty: they are allowed."""
+        self.firewall = ""
+        """The output of `iptables-save` on its machine."""
         self.neighbours: dict[str, list[str]] = {}
         """The other projects in each of Docker's networks."""
         self.listening: dict[str, bool] = {}
@@ -222,6 +225,7 @@ class SimulatedEngine:
                 | "begin_reading"
                 | "continue_reading"
                 | "end_reading"
+                | "find_guards"
                 | "find_neighbours"
                 | "find_listening"
             ):
@@ -295,6 +299,10 @@ class SimulatedEngine:
     def _block_traffic(self, outage: HostOutage, is_trial: bool) -> Steps[None]:
         yield Step(kind="list")
         self.outages += [] if is_trial else [outage]
+
+    def _find_guards(self, ports: tuple[PortNumbers, ...]) -> Steps[tuple[Guard, ...]]:
+        yield Step(kind="list")
+        return tuple([find_guard(self.firewall, port) for port in ports])
 
     def _find_neighbours(self, stack: str, networks: tuple[str, ...]) -> Steps[dict[str, list[str]]]:
         yield from ()

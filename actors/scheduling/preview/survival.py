@@ -188,6 +188,7 @@ class _Proof:
             platforms=place.platforms,
             tied_to=place.tied_to,
             taken_over=place.taken_over,
+            guarded=place.guarded,
         )
         if needs != Needs(needs.slots, needs.more) or place != known or record.spec.is_job:
             return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ..specs.service import HostPort, ServiceSpec, has_docker_ports
+from ..specs.service import HostPort, ServiceSpec, has_imposed_ports
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service
 from ..values.records import Refused
@@ -66,7 +66,7 @@ def _check_domains(tables: ClusterTables, specs: Mapping[str, ServiceSpec], leav
 
 
 def _published(spec: ServiceSpec) -> list[HostPort]:
-    return [port for port in spec.ports if port.published and (port.mode == "ingress" or has_docker_ports(spec))]
+    return [port for port in spec.ports if port.published and (port.mode == "ingress" or has_imposed_ports(spec))]
 
 
 def _take(taken: dict[tuple[int, str], list[tuple[HostPort, str]]], name: str, spec: ServiceSpec) -> None:

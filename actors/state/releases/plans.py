@@ -201,7 +201,7 @@ def _add_steps(timeline: Timeline, rollback: Rollback, version: Version, steps: 
     # Like their service, they stay on its present host and networks.
     placement = command.services[0].spec.placement
     taken_over = replace(placement.taken_over, ports=False) if placement.taken_over else None
-    placement = replace(placement, taken_over=taken_over)
+    placement = replace(placement, taken_over=taken_over, guarded=None)
     definitions = [replace(step, spec=replace(step.spec, placement=placement)) for step in definitions]
     concerned = {command.service, *steps, *leaving}
     command = replace(

@@ -2,8 +2,8 @@
 
 The first of these settings that is present decides:
 
-1. The port's own `mode: host`.
-2. The service's `direct_ports`, stated or stored. `up` states it for a new proxy or mail server.
+1. The port's own `mode: host`, which a port also gets if a firewall guards it (`guarded_ports.py`).
+2. The service's `direct_ports`, stated or stored.
 3. The stack's default: Docker after a takeover or `docker_networks: true` (`networking.py`), and otherwise the proxy.
 
 Deployments, patches, rollbacks and plans all call `assign_publishers`. It decides what log entries mean, so a change

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Mapping
 from msgspec.structs import replace
 
 from .domains import list_own_ports
+from .guarded_ports import list_guarded_ports
 from .older_updates.update_defaults import why_runs_once
 from .service import ServiceSpec, TakenOver, has_docker_networks, has_docker_ports
 from .volumes import Owner, staying_mounts
@@ -19,10 +20,7 @@ from .volumes import Owner, staying_mounts
 RELEASE_PORTS = "`x-raftyard: {direct_ports: false}`"
 KEEP_NETWORKS = "`x-raftyard: {docker_networks: true}`"
 RELEASE_NETWORKS = "`x-raftyard: {docker_networks: false}`"
-BEHIND_PROXY = (
-    "firewall rules in DOCKER-USER stop applying, and every visitor comes from the network's gateway, "
-    "so rules that trust private addresses let everyone in"
-)
+BEHIND_PROXY = "firewall rules in DOCKER-USER stop applying, and the service no longer sees its visitors' addresses"
 """The consequences of moving a port from Docker to Raftyard's proxy."""
 
 
@@ -80,6 +78,11 @@ def find_conflict(name: str, spec: ServiceSpec, replicas: int) -> str:
             f"{name} {why}, but Docker publishes its ports, as under Compose. Behind Raftyard's proxy, "
             f"{BEHIND_PROXY}; to accept that, add {RELEASE_PORTS} to the service"
         )
+    if spec.placement.guarded and (why := why_needs_proxy(replace(spec, ports=(*list_guarded_ports(spec),)), replicas)):
+        return (
+            f"{name} {why}, but Docker has to publish its ports, because firewall rules guard them. Behind Raftyard's "
+            f"proxy, {BEHIND_PROXY}; to accept that, add {RELEASE_PORTS} to the service"
+        )
     if has_docker_networks(spec) and (why := _why_needs_other_hosts(spec)):
         return (
             f"{name} {why}, but its stack has Docker's networks, which end at one host; "
@@ -89,13 +92,16 @@ def find_conflict(name: str, spec: ServiceSpec, replicas: int) -> str:
 
 
 def why_stays(spec: ServiceSpec) -> str:
-    """Say what keeps a service on the host of its takeover, and what ends that. Empty if nothing does."""
+    """Say what keeps a service on the host of its takeover or its firewall, and what ends that. Empty if nothing
+    does."""
     reasons = []
     if has_docker_networks(spec):
         until = "until `raftyard up` extends them to all hosts, which `docker_networks: true` prevents"
         reasons.append(f"its stack has Docker's networks there, {until}")
     if has_docker_ports(spec):
         reasons.append(f"Docker publishes its ports there, until it has {RELEASE_PORTS}")
+    elif spec.placement.guarded:
+        reasons.append(f"firewall rules in DOCKER-USER guard its ports there, until it has {RELEASE_PORTS}")
     return ", and ".join(reasons)
 
 

@@ -139,9 +139,8 @@ def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) ->
             yield Filter("constraint", rule[:80]), nodes.meeting(Placement(constraints=(rule,)))
         if placement.tied_to:
             yield Filter("tie", ", ".join(placement.tied_to)[:80]), nodes.meeting(Placement(tied_to=placement.tied_to))
-        if placement.taken_over:
-            host = Placement(taken_over=placement.taken_over)
-            yield Filter("takeover", ", ".join(placement.taken_over.nodes)[:80]), nodes.meeting(host)
+        for part in filter(None, (placement.taken_over, placement.guarded)):
+            yield Filter("takeover", ", ".join(part.nodes)[:80]), nodes.meeting(Placement(tied_to=part.nodes))
     yield Filter("platform"), nodes.on_platform(placement)
     for name in ports:
         yield Filter("port", _port(name)), room.free(name) >= 1

@@ -480,9 +480,9 @@ class NodeTable:
         return self.among(self.using(*engines) & self.is_present)
 
     def keeping(self, placement: Placement) -> Mask:
-        """bool[nodes]: draining nodes that keep their replicas with this placement, because a takeover has left their
-        networks or ports to Docker there."""
-        if placement.taken_over is None or not self.has_draining or (self.allowed(placement) & self.open).any():
+        """bool[nodes]: draining nodes that keep their replicas with this placement, because Docker has their networks
+        or ports there."""
+        if not (self.has_draining and placement.stays_with_docker) or (self.allowed(placement) & self.open).any():
             return self.only([])
         keeps: Mask = self.allowed(placement) & self.ready & self.draining
         return keeps

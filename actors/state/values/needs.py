@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import msgspec
 
-from ..specs.service import ServiceSpec, has_docker_ports
+from ..specs.service import ServiceSpec, has_imposed_ports
 
 SLOTS = "slots"
 UNLIMITED = 1 << 62
@@ -36,7 +36,7 @@ def needs_of(spec: ServiceSpec) -> Needs:
     kept = spec.reservations
     more = {"cpu_milli": kept.cpu_milli, "memory_mib": kept.memory_mib, **kept.custom}
     ports = [port for port in spec.ports if port.mode == "host"]
-    if has_docker_ports(spec):  # Docker selects free ports, and lets services share a number at different addresses.
+    if has_imposed_ports(spec):  # Docker selects free ports, and lets services share a number at different addresses.
         ports = [port for port in ports if port.published and not port.host_ip]
     more |= {f"{PORT}{port.protocol}/{port.published}": 1 for port in ports}
     resources = tuple(sorted((name, units) for name, units in more.items() if units))

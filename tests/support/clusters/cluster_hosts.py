@@ -70,6 +70,7 @@ class ClusterHosts:
     raft = RaftConfig()
     step_s = STEP_S
     keeps_history = False
+    has_firewall = False
 
     def __init__(
         self,
@@ -114,7 +115,9 @@ class ClusterHosts:
             folder = self.folder and self.folder / name
             self.hosts[name] = OneHost("abcdefg".index(name), table, folder, engine, self.proxy_for(name))
             settings = self.hosts[name].settings
-            self.hosts[name].settings = replace(settings, raft=self.raft, keeps_history=self.keeps_history)
+            self.hosts[name].settings = replace(
+                settings, raft=self.raft, keeps_history=self.keeps_history, has_firewall=self.has_firewall
+            )
         host = self.hosts[name]
         if name in self.hostnames:
             host.settings = replace(host.settings, machine=Machine(hostname=self.hostnames[name]))

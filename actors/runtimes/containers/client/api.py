@@ -9,7 +9,7 @@ import re
 import sys
 import time
 from collections.abc import Generator, Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from threading import Lock
 from typing import Any
 
@@ -101,7 +101,10 @@ class EngineApi:
         self.is_remote = bool(self.machine)
         """Whether the engine runs on another machine."""
         self._client: Any = None
+        self._is_looked_up = False
         self._lock = Lock()
+        self.connections = 0
+        """How often a connection was made. The engine may have restarted before each of them."""
         self.changed_s = 0.0
         """When something was last changed through this connection, on the monotonic clock."""
         self.answered_s = 0.0
@@ -137,6 +140,15 @@ class EngineApi:
     def responds(self) -> bool:
         """Whether it has answered the last call."""
         return self._client is not None
+
+    def locate_machine(self) -> str:
+        """Return the IP address of a remote engine's machine, even if the engine has never answered. Empty if its name
+        does not resolve."""
+        if not (self.publishes_at or self._is_looked_up):
+            self._is_looked_up = True  # Only once, because a look-up that fails can take seconds.
+            with suppress(OSError):
+                self.publishes_at = machine_address(self._address)
+        return self.publishes_at
 
     @contextmanager
     def client(self) -> Iterator[Any]:
@@ -198,6 +210,7 @@ class EngineApi:
                 client.hooks["response"].append(self._note_answer)
                 if self.is_podman:
                     client.hooks["response"].append(repeat_failed_read)
+                self.connections += 1
                 self._client = client
             return self._client
 

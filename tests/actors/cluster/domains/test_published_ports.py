@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from port_yard import HTTP, PortYard
 
+from raftyard.actors.ingress.ports.proxy_interface import StrangerFaults
 from raftyard.actors.ingress.ports.serving_replicas import PATIENCE_S
 from raftyard.actors.requests import DescribeHealth, DescribeMetrics, DescribeService, RemoveService
 
@@ -100,6 +101,27 @@ def test_a_service_shows_its_ports_and_why_one_is_not_open() -> None:
             {"published": 80, "protocol": "tcp", "target": 80},
             {"published": 443, "protocol": "tcp", "problem": "port 443 is in use"},
         ]
+
+
+@pytest.mark.parametrize(
+    ("faults", "kind", "severity"),
+    [
+        (StrangerFaults(unreachable="it is missing"), "strangers-refused", "error"),
+        (StrangerFaults(hidden="the engine is rootless"), "clients-hidden", "notice"),
+    ],
+)
+def test_the_status_says_what_is_wrong_with_the_address_for_strangers(faults, kind, severity) -> None:
+    def list_problems():
+        return {problem["kind"]: problem["severity"] for problem in yard.ask(DescribeHealth())["problems"]}
+
+    with PortYard() as yard:
+        yard.proxy.stranger_faults = faults
+        yard.serve(**HTTP)
+        yard.run(40)
+        assert list_problems()[kind] == severity
+        yard.proxy.stranger_faults = StrangerFaults()
+        yard.run(10)
+        assert kind not in list_problems()
 
 
 def test_a_cipher_that_cannot_be_loaded_is_in_the_status_and_affects_no_port() -> None:

@@ -34,8 +34,7 @@ def test_a_deployment_says_at_once_which_setting_it_needs():
 
         notes = yard.ask(ChangeStack(stack="shop", body={"services": services}))["notes"]
 
-        refused, port, clients = notes
-        assert clients["kind"] == "clients-hidden"
+        refused, port = notes
         assert refused["sentence"] == "shop_web cannot start: mounting /srv/app/data is not allowed."
         assert refused["reason"].startswith("Restart the server with ALLOW_MOUNTS=/srv/app/data to allow this.")
         assert port["sentence"] == "shop_web is published at localhost:8080, also from other machines."
