@@ -2,15 +2,19 @@
 host, during a release, after a prune, and after the address for strangers was lost."""
 
 import os
+import re
 import socket
 import struct
 import subprocess
+import tarfile
 from collections.abc import Iterator
 from contextlib import closing
 from http.client import HTTPConnection
+from pathlib import Path
 from urllib.error import HTTPError
 
 import pytest
+from engine_case import ask_engine
 from network_hosts import PATIENCE_S, skip_without_namespaces
 from shared_cluster import print_logs
 from waiting import until
@@ -27,13 +31,17 @@ WEB_PORT, DATABASE_PORT = 8080, 5432
 ALLOW = " ".join(f"allow {network};" for network in PRIVATE)
 NGINX = f"events {{}} http {{ server {{ listen 80; {ALLOW} deny all; root /etc/nginx; index nginx.conf; }} }}"
 HBA = "local all all trust\n" + "".join(f"host all all {network} trust\n" for network in PRIVATE)
+NGINX_FILES = re.compile(
+    r"\./(lib|lib64|run|etc/(passwd|group)|usr/sbin/nginx|var/(lib|log)/nginx"
+    r"|usr/lib(64|/[^/]+)?/(ld-linux[^/]+|lib(c|crypt|crypto|pcre2-8|ssl|z)\.so[.0-9]+))"
+)
 EXPECTED = {STRANGER: (403, "refused"), NEIGHBOUR: (200, "admitted")}
 
 
 def write_file(release: int) -> dict:
     """The site is also in an internal network, whose name comes first."""
     web = {
-        "image": "nginx:1.22",
+        "image": "plain-nginx",
         "environment": {"RELEASE": str(release)},
         "ports": [f"{WEB_PORT}:80"],
         "networks": ["backend", "default"],
@@ -90,15 +98,29 @@ def wait_until_expected(hosts: list[Host]) -> None:
     until(lambda: all(visit(host) == EXPECTED for host in hosts), PATIENCE_S)
 
 
-@pytest.fixture(params=[1, 3], ids=["one-host", "three-hosts"])
-def hosts(request: pytest.FixtureRequest) -> Iterator[list[Host]]:
-    skip_without_namespaces()
-    files, engine = ROOT / "build" / "engines" / "shop.tar", os.environ["RAFTYARD_TEST_DOCKER"]
+def pack_nginx(image: Path) -> None:
+    """Copy nginx out of the shop's files, which take a minute to load on each host."""
+    files = ROOT / "build" / "engines" / "shop.tar"
     assert files.exists(), "run tests/engines/month/build-images first"
+    with tarfile.open(files) as shop, tarfile.open(image, "w") as packed:
+        for member in shop:
+            if NGINX_FILES.fullmatch(member.name):
+                packed.addfile(member, shop.extractfile(member) if member.isfile() else None)
+
+
+@pytest.fixture(scope="module")
+def images(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, ...]:
+    skip_without_namespaces()
+    image, engine = tmp_path_factory.mktemp("nginx") / "nginx.tar", os.environ["RAFTYARD_TEST_DOCKER"]
+    pack_nginx(image)
+    ask_engine(engine, "import", "--change", 'CMD ["nginx", "-g", "daemon off;"]', str(image), "plain-nginx")
     subprocess.run([ROOT / ".ci" / "engines", "import", engine, "postgres"], check=True)
-    command = 'CMD ["nginx", "-g", "daemon off;"]'
-    subprocess.run(["docker", "--host", engine, "import", "--change", command, files, "nginx:1.22"], check=True)
-    with three_hosts("nginx:1.22", "postgres:15", count=request.param) as hosts:
+    return "plain-nginx", "postgres:15", "traefik/whoami"
+
+
+@pytest.fixture(params=[1, 3], ids=["one-host", "three-hosts"])
+def hosts(request: pytest.FixtureRequest, images: tuple[str, ...]) -> Iterator[list[Host]]:
+    with three_hosts(*images, count=request.param) as hosts:
         subprocess.run(["ip", "address", "add", f"{STRANGER}/32", "dev", "lan"], check=True)
         for host in hosts:
             host.run("ip", "route", "add", STRANGER, "dev", "lan")
@@ -137,7 +159,7 @@ def test_a_stranger_is_refused_and_a_neighbour_admitted(hosts: list[Host]) -> No
 def test_a_guarded_port_stays_closed_to_strangers(hosts: list[Host]) -> None:
     cluster, guarding = HostCluster(hosts), hosts[-1]
     guarding.run(*f"iptables -I DOCKER-USER -i lan ! -s {NEIGHBOUR} -p tcp --dport 80 -j REJECT".split())
-    file = {"services": {"web": {"image": "nginx:1.22", "ports": [f"{WEB_PORT}:80"]}}}
+    file = {"services": {"web": {"image": "traefik/whoami", "ports": [f"{WEB_PORT}:80"]}}}
     cluster.ask(hosts[0], "PUT", "stacks/shop", file)
     until(lambda: request_page(guarding, NEIGHBOUR) == 200, PATIENCE_S)
     assert [request_page(host, STRANGER) for host in hosts] == [0] * len(hosts)

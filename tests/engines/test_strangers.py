@@ -90,6 +90,16 @@ def test_only_strangers_come_from_their_address(site: Site) -> None:
     assert {visitor: site.find_source(visitor) for visitor in SOURCES} == SOURCES
 
 
+@pytest.mark.parametrize("site", ["tcp"], indirect=True)
+def test_a_stranger_who_has_waited_for_the_first_replica_is_no_exception(site: Site) -> None:
+    proxy = site.start_proxy()
+    proxy.serve((site.port,), True)
+    site.send("198.51.100.2")
+    until(lambda: any(counts["connections"] for counts in proxy.traffic().values()), WITHIN_S)
+    proxy.serve((replace(site.port, backends=(site.backend,)),), True)
+    assert site.receive() == ("198.51.100.2", STRANGER)
+
+
 @pytest.mark.parametrize("is_current", [True, False], ids=["current", "previous-release"])
 def test_another_host_learns_who_is_a_stranger(site: Site, is_current: bool) -> None:
     with_replica, without = site.start_proxy("127.0.0.2"), site.start_proxy("127.0.0.3")

@@ -185,6 +185,7 @@ class OpenPorts:
             here = self._here.get(wanted_port["name"])
             if here is None:
                 here = self._here[wanted_port["name"]] = self._port(wanted_port["protocol"], [])
+            here.replicas.stranger_hosts = frozenset(wanted_port.get("stranger_hosts", ()))
             here.serve(_replicas(wanted_port))
             here.replicas.is_served_elsewhere = bool(wanted_port["elsewhere"])
             _describe_replicas(here.replicas, wanted_port)
@@ -239,6 +240,7 @@ class OpenPorts:
             (host, at, Pass(key, wanted["name"], certificate, key in siv_gates, key in neighbour_gates))
             for host, at, key, certificate in wanted["elsewhere"]
         ]
+        port.replicas.stranger_hosts = frozenset(wanted.get("stranger_hosts", ()))
         port.serve(_replicas(wanted) + elsewhere)
         _describe_replicas(port.replicas, wanted)
         if isinstance(port, StreamPort) and wanted["rank"]:
@@ -283,14 +285,12 @@ def _replicas(port: dict[str, Any]) -> list[Address]:
 
 
 def _describe_replicas(replicas: PortReplicas, wanted: dict[str, Any]) -> None:
-    """Give the replicas of a port their names and versions, and mark the ones that see strangers."""
+    """Give the replicas of a port their names and versions."""
     names = {(host, port): name for host, port, name in wanted["names"]}
     versions: dict[Endpoint, list[tuple[int, int]]] = {}
     for host, port, number, template in wanted["versions"]:
         versions.setdefault((host, port), []).append((number, template))
-    stranger_hosts = frozenset(wanted.get("stranger_hosts", ()))
     for replica in replicas.current:
-        replica.sees_strangers = replica.pass_ is None and replica.address[0] in stranger_hosts
         name = names.get(replica.address) if replica.pass_ is None else f"@{replica.address[0]}"
         replica.header = header_naming(name) if name else b""
         replica.versions = frozenset(versions.get(replica.address, ()))

@@ -23,7 +23,7 @@ def find_guards(api: EngineApi, home: str, ports: tuple[PortNumbers, ...]) -> tu
     with refusing(api):
         # The ports of other engines never pass this machine's chain DOCKER-USER.
         if not api.has_user_chain or api.is_remote or api.publishes_at:
-            return ("none",) * len(ports)
+            return tuple(["none" for _ in ports])
         ended = HelperContainers(api, _LABEL, home).run(body)
     if ended.code:
         raise EngineRefused(ended.output.strip()[-300:])

@@ -548,7 +548,7 @@ class ProcessRuntime:
         raise EngineRefused("only a container engine can change the firewall")
 
     def find_guards(self, ports: tuple[PortNumbers, ...]) -> tuple[Guard, ...]:
-        return ("none",) * len(ports)
+        return tuple(["none" for _ in ports])
 
     def find_neighbours(self, stack: str, networks: tuple[str, ...]) -> dict[str, list[str]]:
         return {}

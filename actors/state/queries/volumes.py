@@ -85,7 +85,7 @@ class VolumeQueries:
             service = self._tables.services.all[task.service]
             volumes = of_slot(service.volumes, task.slot)
             placement = service.spec.placement
-            is_kept = placement.stays_with_docker and self._tables.nodes.keeping(placement)[task.node]
+            is_kept = placement.nodes_of_docker and self._tables.nodes.keeping(placement)[task.node]
             if is_kept or (volumes and self._tables.volumes.staying(volumes)[task.node]):
                 found[service.name] = found.get(service.name, 0) + 1
         return found

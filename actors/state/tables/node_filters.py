@@ -139,8 +139,8 @@ def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) ->
             yield Filter("constraint", rule[:80]), nodes.meeting(Placement(constraints=(rule,)))
         if placement.tied_to:
             yield Filter("tie", ", ".join(placement.tied_to)[:80]), nodes.meeting(Placement(tied_to=placement.tied_to))
-        for part in filter(None, (placement.taken_over, placement.guarded)):
-            yield Filter("takeover", ", ".join(part.nodes)[:80]), nodes.meeting(Placement(tied_to=part.nodes))
+        for names in placement.nodes_of_docker:
+            yield Filter("takeover", ", ".join(names)[:80]), nodes.meeting(Placement(tied_to=names))
     yield Filter("platform"), nodes.on_platform(placement)
     for name in ports:
         yield Filter("port", _port(name)), room.free(name) >= 1

@@ -482,7 +482,7 @@ class NodeTable:
     def keeping(self, placement: Placement) -> Mask:
         """bool[nodes]: draining nodes that keep their replicas with this placement, because Docker has their networks
         or ports there."""
-        if not (self.has_draining and placement.stays_with_docker) or (self.allowed(placement) & self.open).any():
+        if not (self.has_draining and placement.nodes_of_docker) or (self.allowed(placement) & self.open).any():
             return self.only([])
         keeps: Mask = self.allowed(placement) & self.ready & self.draining
         return keeps

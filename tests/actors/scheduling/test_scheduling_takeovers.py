@@ -91,7 +91,7 @@ def test_the_same_file_keeps_all_ports_and_networks_and_changes_nothing():
 def test_a_kept_port_only_leaves_docker_when_its_service_says_so(keys):
     shop = Shop()
     shop.deploy(web=keys)
-    assert all(words in shop.refusal for words in ("DOCKER-USER", "gateway", "direct_ports: false"))
+    assert all(words in shop.refusal for words in ("DOCKER-USER", "addresses", "direct_ports: false"))
     assert shop.modes() == ["host", "host"]
 
     agreed = keys | {"x-raftyard": keys.get("x-raftyard", {}) | {"direct_ports": False}}
