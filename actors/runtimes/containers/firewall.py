@@ -17,14 +17,25 @@ _SAVE = """
 lists can be longer than a helper's log."""
 
 
-def find_guards(api: EngineApi, home: str, ports: tuple[PortNumbers, ...]) -> tuple[Guard, ...]:
-    """See `Runtime.find_guards`."""
-    body = machine_program(["sh", "-c", _SAVE], capabilities=("NET_ADMIN", "NET_RAW"), network="host")
-    with refusing(api):
-        # The ports of other engines never pass this machine's chain DOCKER-USER.
-        if not api.has_user_chain or api.is_remote or api.publishes_at:
-            return tuple(["none" for _ in ports])
-        ended = HelperContainers(api, _LABEL, home).run(body)
-    if ended.code:
-        raise EngineRefused(ended.output.strip()[-300:])
-    return tuple([find_guard(ended.output, port) for port in ports])
+class FirewallReader:
+    """Reads the firewall of one engine's machine. `home` is the ID of the installation."""
+
+    def __init__(self, api: EngineApi, home: str) -> None:
+        self._api = api
+        self._helpers = HelperContainers(api, _LABEL, home)
+
+    def find_guards(self, ports: tuple[PortNumbers, ...]) -> tuple[Guard, ...]:
+        """See `Runtime.find_guards`."""
+        with refusing(self._api):
+            # The ports of other engines never pass this machine's chain DOCKER-USER.
+            is_guardable = self._api.has_user_chain and not (self._api.is_remote or self._api.publishes_at)
+            saved = self._save_rules() if is_guardable else ""
+        return tuple([find_guard(saved, port) for port in ports])
+
+    def _save_rules(self) -> str:
+        self._helpers.clear()
+        body = machine_program(["sh", "-c", _SAVE], capabilities=("NET_ADMIN", "NET_RAW"), network="host")
+        ended = self._helpers.run(body)
+        if ended.code:
+            raise EngineRefused(ended.output.strip()[-300:])
+        return ended.output
