@@ -81,6 +81,11 @@ class StrangerRoutes:
         if not is_prepared or self._list_rows() is not self._routed_rows:
             self._call.run(lambda: self._add_routes(is_prepared=is_prepared))
 
+    def remove_helpers(self) -> None:
+        """Remove the helpers, even if they run, because Podman keeps a container while another shares its network."""
+        with refusing(self._api):
+            self._helpers.clear(even_in_use=True)
+
     def _add_routes(self, *, is_prepared: bool) -> None:
         try:
             if not is_prepared:
