@@ -152,7 +152,7 @@ def _announce(specs: tuple[NodeSpec, ...], settings: Settings, authorization: st
     print_line(f"Raftyard listens on {base} (cluster 0: {where})")
     if sys.stdout.isatty() and page_mode(settings) != "off":
         # Only on a terminal, because logs may have more readers than the token.
-        is_generated = bool(settings.runtime) and "$TOKEN" not in authorization
+        is_generated = bool(authorization) and "$TOKEN" not in authorization
         print_line(f"dashboard: {base}/{f'#token={settings.token}' if is_generated else ''}")
     if is_reachable:
         print_line("other machines use HTTPS on the same port; its certificate: raftyard certificate server")

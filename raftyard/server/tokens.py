@@ -1,7 +1,7 @@
 """The token of a server without TOKEN: generated once, readable only by its owner, and found by the client.
 
 Anyone who may deploy a service can run programs on this machine, so a server with real replicas always requires a
-token.
+token. So does any later server with its data directory.
 """
 
 from __future__ import annotations

@@ -148,6 +148,19 @@ def test_two_yards_share_a_process_but_neither_data_nor_ports(tmp_path: Path) ->
 
 
 @needs_processes
+@pytest.mark.parametrize("first_token", [None, "4f1c9a7be2d05863"])
+def test_the_data_of_real_replicas_needs_a_token_without_a_runtime(tmp_path: Path, first_token: str | None) -> None:
+    with Yard(1, runtime="process", data=tmp_path / "state", token=first_token) as yard:
+        earlier = yard.token
+    with Yard(data=tmp_path / "state") as yard:
+        assert simulate_get(yard.wsgi_app, "/clusters/0/copy", host="localhost").status_code == 401
+        assert (yard.token == earlier) == (first_token is None)
+        assert yard.services() == []
+    with Yard(1, data=tmp_path / "only-simulated") as yard:
+        assert yard.token is None
+
+
+@needs_processes
 def test_real_processes_need_a_token_and_are_adopted_by_the_next_yard(tmp_path: Path) -> None:
     file = tmp_path / "compose.yaml"
     file.write_text(f"services: {{web: {{command: [sh, -c, 'echo $$$$; exec sleep 100'], deploy: {{{QUICKLY}}}}}}}")
