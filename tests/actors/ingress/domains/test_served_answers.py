@@ -29,11 +29,14 @@ HEADERS = {"Strict-Transport-Security": "max-age=60; preload", "X-Odd": ODD, "Se
 LONG = {"Content-Security-Policy": "x" * (MAX_HEADER_BYTES - 30)}
 PAGE = f"<h1>{ODD}</h1>\r\n# route \nbackend x\n\u2028\x85ü".encode().ljust(MAX_PAGE_BYTES, b"!")
 PRIVATE = {"Cache-Control": "Private, max-age=60", "CDN-Cache-Control": "max-age=70", "Expires": "Friday"}
+PUBLIC = {"Cache-Control": "public, max-age=60", "CDN-Cache-Control": "max-age=70"}
 ALL = {"compress": True, "headers": HEADERS, "unavailable_page": PAGE.decode()}
 ROUTES: dict[str, tuple[str, dict[str, Any]]] = {
     "plain.test": ("web", {}),
     "headers.test": ("web", {"headers": HEADERS | {"Cache-Control": "max-age=60"}}),
     "private.test": ("web", {"headers": PRIVATE}),
+    "public.test": ("web", {"headers": PUBLIC}),
+    "public-sticky.test": ("web", {"headers": PUBLIC, "sticky": True, "compress": True}),
     "unstored.test": ("web", {"headers": {"Cache-Control": "no-store"}}),
     "mixed.test": ("mixed", {}),
     "mixed-headers.test": ("mixed", {"headers": {"Cache-Control": "public, max-age=60, immutable"}}),
@@ -242,6 +245,28 @@ def test_caches_keep_neither_errors_nor_what_may_be_the_wrong_version(
 ) -> None:
     with ask(shop, domain, f"/{status}/0/text/css" + (own and f"?Cache-Control:{own}")) as answer:
         assert ", ".join(answer.headers.get_all("Cache-Control", ())) == expected
+
+
+@pytest.mark.parametrize(
+    ("domain", "own", "expected", "for_cdns"),
+    [
+        ("public.test", "Cache-Control:max-age=9", "public, max-age=60", "max-age=70"),
+        ("public.test", "Cache-Control:private,no-store", "private,no-store", "no-store"),
+        ("public.test", "Cache-Control:max-age=9,Private", "max-age=9,Private", "no-store"),
+        ("public.test", "cache-control:NO-STORE", "NO-STORE", "no-store"),
+        ("public.test", "CDN-Cache-Control:private", "", "no-store"),
+        ("public-sticky.test", "Cache-Control:no-store", "no-store", "no-store"),
+        ("private.test", "Cache-Control:no-store", "no-store, private", "no-store"),
+        ("unstored.test", "Cache-Control:private", "no-store", None),
+        ("mixed-headers.test", "Cache-Control:private", "no-cache, private", None),
+    ],
+)
+def test_a_route_never_lets_caches_store_a_private_answer(
+    shop: Shop, domain: str, own: str, expected: str, for_cdns: str | None
+) -> None:
+    with ask(shop, domain, f"/200/0/text/css?{own}") as answer:
+        assert ", ".join(answer.headers.get_all("Cache-Control", ())) == expected
+        assert answer.headers["CDN-Cache-Control"] == for_cdns
 
 
 @pytest.mark.parametrize(
