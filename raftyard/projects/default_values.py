@@ -14,7 +14,7 @@ from raftyard.actors.projects.sources import Sources, compose_files, project_fol
 
 
 def note_defaults(sources: Sources, document: dict[str, Any]) -> None:
-    """Add the defaults of unset variables to a document, so that plans notice a credential that falls back to one."""
+    """Add the defaults of unset variables to a document, so that no credential can fall back to one."""
     with suppress(OSError, WrongFile):
         env_files = tuple(variable_files(sources))
         files = (*compose_files(sources), *list_included_files(sources), *env_files)

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from served_simulation import served_simulation
 
+from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects import loader
 from raftyard.cli.stacks import dangers as questions, deployment
 
@@ -179,21 +180,42 @@ def test_a_change_of_one_service_has_the_dangers_of_a_deployment(served):
         {"command": 'redis-server --requirepass "${VALUE:-example}"'},
     ],
 )
-def test_a_credential_that_falls_back_to_its_default_is_a_danger(served, monkeypatch, service):
+def test_a_credential_that_falls_back_to_its_default_is_refused(served, monkeypatch, service):
     monkeypatch.setattr(loader, "reference_loader", lambda: None)
     services, variables = {"db": {"image": "db"} | service}, Path(".env")
     for value in ("sesame", "rotated-1"):
         variables.write_text(f"VALUE={value}\n")
         assert deploy(served, services).stderr == ""
     sent = {"name": "shop", "document": json.dumps(stack_of(services))}
-    [planned] = served.client.ask("POST", "plan", {"stack": sent})["dangers"]
+    version = served.client.service("shop_db")["version"]
 
     variables.unlink()
-    ran = deploy(served, services)
+    ran = deploy(served, services, "--yes")
 
-    assert (ran.exit_code, planned["kind"]) == (0, "default-credential")
-    assert planned["sentence"] in " ".join(ran.stderr.split()) and "set VALUE in .env" in planned["sentence"]
-    assert deploy(served, services).stderr == ""
+    assert ran.exit_code != 0 and "VALUE is not set, so " in " ".join(ran.stderr.split())
+    for request in (("POST", "plan", {"stack": sent}), ("PUT", "stacks/shop", {"document": sent["document"]})):
+        with pytest.raises(InvalidRequest, match="would fall back to the file's default"):
+            served.client.ask(*request)
+    assert served.client.service("shop_db")["version"] == version
+    variables.write_text("VALUE=example\n")
+    assert deploy(served, services).exit_code == 0
+    variables.unlink()
+    assert deploy(served, services).exit_code == 0
+
+
+@pytest.mark.parametrize("name", ["db", "renamed"])
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_neither_a_removal_nor_a_new_name_lets_a_password_fall_back(served, name, is_removed):
+    service = {"image": "db", "environment": {"PASSWORD": "${VALUE:-example}"}}
+    Path(".env").write_text("VALUE=sesame\n")
+    deploy(served, {"db": service})
+    if is_removed:
+        served.client.ask("DELETE", "stacks/shop")
+    Path(".env").unlink()
+
+    ran = deploy(served, {name: service})
+
+    assert ran.exit_code != 0 and f"so PASSWORD of shop_{name} would get" in " ".join(ran.stderr.split())
 
 
 def test_a_forgotten_profile_is_no_danger(served):

@@ -37,6 +37,7 @@ def list_dangers(state: ClusterState, proposal: Proposal) -> list[Danger]:
 
 
 def _compare_sides(sides: Sides) -> Iterator[Danger]:
+    yield from list_default_credentials(sides)  # They come first, so that a shortened list still has them.
     routes = Routes(sides.after.values())
     for old in sides.list_changed():
         if old.spec.pre_start_of:
@@ -50,7 +51,6 @@ def _compare_sides(sides: Sides) -> Iterator[Danger]:
             yield from compare_domains(old, sides.after[successor].domains if successor else (), routes)
         if successor:
             yield from compare_credentials(sides, old, successor)
-    yield from list_default_credentials(sides)
     yield from list_program_dangers(sides)
     yield from list_second_writers(sides.stack, {name: old.spec for name, old in sides.before.items()}, sides.after)
     yield from compare_networking(sides)

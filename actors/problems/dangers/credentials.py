@@ -104,10 +104,7 @@ def list_default_credentials(sides: Sides) -> Iterator[Danger]:
         for key, values in before.items():
             changed = [value for value in after.get(key, ()) if value not in values]
             if variable := _find_default(changed, defaults):
-                sentence = (
-                    f"A credential of {successor} falls back to the default in the file: {_name_places([key])}. "
-                    f"To keep its value, set {variable} in .env or in the environment."
-                )
+                sentence = f"{variable} is not set, so {_name_places([key])} of {successor} would get its default."
                 yield old.danger("default-credential", sentence)
 
 
