@@ -725,7 +725,7 @@ KINDS: Mapping[str, Kind] = {
     "trial": Kind(
         severity="notice",
         sentence="This cluster was restored as a trial, and makes no backups.",
-        reason="It also sends no notifications to the original cluster's receivers.",
+        reason="It also runs no schedules and sends no notifications, and its containers cannot reach the outside.",
     ),
     "restore-failed": Kind(
         severity="error",

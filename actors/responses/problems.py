@@ -53,7 +53,7 @@ class Danger(TypedDict):
     """`service-removed`, `data-left`, `data-deleted`, `starts-empty`, `other-data`, `second-writer`, `older-database`,
     `older-program`, `job-returns`, `earlier-settings`, `backups-removed`, `copies-removed`, `replicas-stop`,
     `domain-removed`, `domain-opened`, `guard-removed`, `credential-removed`, `older-credential`, `older-password`,
-    `default-credential`, `tie-removed`, `direct-ports-removed`, `port-opened`, `local-port-opened`, `visitors-trusted`,
+    `tie-removed`, `direct-ports-removed`, `port-opened`, `local-port-opened`, `visitors-trusted`, `network-opened`,
     `network-edited` or `networks-replaced`. `more` counts the dangers after the first 100. New versions can add
     kinds."""
     service: str

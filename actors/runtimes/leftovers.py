@@ -12,12 +12,14 @@ import signal
 import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
 from .containers.client.api import EngineApi, EngineFailure
 from .containers.copies.leftovers import leave_pools
+from .containers.firewall.firewall import ReplicaFirewall, select_protected
 from .containers.labels import LABEL
 from .containers.networks.spanning_networks import SpanningNetworks
 from .containers.stack_resources import StackResources
@@ -38,6 +40,7 @@ class Leftover(msgspec.Struct, frozen=True, kw_only=True):
     state: str
     ids: tuple[str, ...]
     grace_s: float = GRACE_S
+    has_firewall_rules: bool = False
 
 
 def left_processes() -> tuple[Leftover, ...]:
@@ -101,6 +104,7 @@ def left_containers(api: EngineApi) -> tuple[Leftover, ...]:
             state=row["State"],
             ids=(row["Id"],),
             grace_s=float(row["Labels"].get(f"{LABEL}grace", GRACE_S)),
+            has_firewall_rules=bool(select_protected(api, [row])),
         )
         for row in rows
     ]
@@ -125,6 +129,9 @@ def remove_containers(api: EngineApi, leftovers: Iterable[Leftover], *, keep_vol
         remove_unused(api, home, keep_volumes=keep_volumes)
     if problems:
         raise EngineRefused("; ".join(problems))
+    for home in dict.fromkeys([leftover.home for leftover in leftovers if leftover.has_firewall_rules]):
+        with suppress(EngineRefused):  # A firewall that cannot be changed has none of our rules.
+            ReplicaFirewall(api, home).update()
 
 
 def remove_unused(api: EngineApi, home: str, *, keep_volumes: bool) -> None:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ..state.specs.network_limits import find_toggled_network
 from ..state.specs.replacements import CAUTIOUS, Order, Replacement
 from ..state.specs.service import ServiceSpec, has_docker_networks
 from ..state.specs.service_data import DataPlace, ServiceData, describe_data
@@ -24,7 +25,7 @@ def decide_replacement(service: Service) -> Replacement:
     """Decide from a service's spec and data. Only stacks that are like Compose's get the defaults of `up`."""
     spec = service.spec
     data = describe_data(spec, service.owner)
-    obstacle = _why_never_starts_first(spec, data) or _why_stops_for_steps(service)
+    obstacle = _why_never_starts_first(spec, data) or _why_stops_for_steps(service) or _why_stops_for_network(service)
     conflict = obstacle or _why_not_beside_predecessor(spec)
     why_no_canary = conflict or _why_no_overlap_by_default(service)
     why_irreversible = _why_irreversible(spec, data) if why_no_canary else ""
@@ -84,6 +85,13 @@ def _why_stops_for_steps(service: Service) -> str:
     if has_steps and any(map(is_written_alone, service.spec.volumes)):
         return "its pre_start steps write to its data"
     return ""
+
+
+def _why_stops_for_network(service: Service) -> str:
+    """Give a reason to stop first if a network changes. It changes for the old replicas too, so they are no fallback.
+    Only the start of a replica changes it back."""
+    network = find_toggled_network(service.previous[1], service.spec) if service.previous else ""
+    return network and f"the setting `internal` of its network {network} has changed"
 
 
 def _why_not_beside_predecessor(spec: ServiceSpec) -> str:

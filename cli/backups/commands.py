@@ -81,7 +81,7 @@ def _point_out_bare_name(file: str) -> None:
 @click.argument("file", required=False, type=click.Path(exists=True, dir_okay=False, path_type=Path))
 @click.option("--from", "repository", metavar="REPOSITORY", help="Restore everything from this restic repository.")
 @click.option("--backup", metavar="ID", help="Use this backup of the cluster [default: the latest that is not empty].")
-@click.option("--trial", is_flag=True, help="Restore as a test, which writes no backups and notifies nobody.")
+@click.option("--trial", is_flag=True, help="Restore as a test, without backups, schedules or outside access.")
 @_password_stdin
 @click.option("-y", "--yes", "is_sure", is_flag=True, help="Do not ask for confirmation.")
 @with_stored_data

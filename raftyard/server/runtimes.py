@@ -264,6 +264,7 @@ def _container_engines(
             known=known,
             host_ip=host_ip,
             output=output,
+            allow_insecure=insecure,
         )
 
     usual = usual_engine(os.environ, allow_insecure=insecure)

@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -11,9 +12,9 @@ from typing import Any
 
 import pytest
 from channel_client import ChannelClient
-from engine_case import HOME, clear, output, seen, wanted
+from engine_case import HOME, ask_engine, clear, output, seen, wanted
 from network_hosts import skip_without_namespaces
-from remote_engine import PATIENCE_S, THERE, RemoteEngine, make_certificate, remote_engine
+from remote_engine import HERE, PATIENCE_S, THERE, RemoteEngine, make_certificate, remote_engine
 from waiting import until
 from yard_process import YardProcess, free_base
 
@@ -26,6 +27,8 @@ from raftyard.actors.state.specs.service import HostPort
 
 pytestmark = [pytest.mark.engines, pytest.mark.release("other-engines")]
 MODES = ("encrypted", "unencrypted")
+NEIGHBOUR = "10.9.0.3"
+"""Another machine in the network of the engine."""
 
 
 @pytest.fixture(scope="module")
@@ -72,6 +75,49 @@ def test_containers_on_another_machine_work_as_local_ones_do(engine: RemoteEngin
         assert output(runtime, id) == ["hello"]
         with pytest.raises(EngineRefused, match="/srv cannot be mounted, because the container engine is on another"):
             runtime.create(container("true", volumes=(Mount(type="bind", source="/srv", target="/srv"),)))
+    finally:
+        clear(runtime)
+
+
+def is_open(address: str, port: int, source: str = HERE) -> bool:
+    try:
+        socket.create_connection((address, port), timeout=1, source_address=(source, 0)).close()
+    except OSError:
+        return False
+    return True
+
+
+@pytest.mark.parametrize("url", [f"tcp://{THERE}:2376", "ssh://remote"])
+@pytest.mark.usefixtures("ssh")
+def test_only_this_host_reaches_the_ports_of_replicas(engine: RemoteEngine, tmp_path: Path, url: str) -> None:
+    """The first replica has ports as after an upgrade: the engine has selected them, and nothing protects them."""
+    insecure = DockerRuntime(url, HOME, tmp_path, certs=str(engine.certs), allow_insecure=True)
+    runtime = DockerRuntime(url, HOME, tmp_path, certs=str(engine.certs))
+    command = ("sh", "-c", "httpd -p 81; exec httpd -f -p 80")
+    ports = (HostPort(published=80, target=80, mode="ingress"), HostPort(published=40_081, target=81, mode="host"))
+    subprocess.run(["ip", "address", "replace", f"{NEIGHBOUR}/24", "dev", "remote"], check=True)
+    try:
+        older = insecure.create(container(*command, ports=ports))
+        older_port = dict(seen(runtime, older).ports)[80]
+        until(lambda: is_open(THERE, older_port, NEIGHBOUR))
+        address = json.loads(ask_engine(engine.docker()[2], "inspect", older))[0]["NetworkSettings"]["Networks"]
+        address = address["shop_default"]["IPAddress"]
+        subprocess.run(["ip", "route", "replace", address, "via", THERE], check=True)
+
+        runtime.observe(None, {})
+        until(lambda: not is_open(THERE, older_port, NEIGHBOUR), PATIENCE_S)
+        assert is_open(THERE, older_port) and is_open(THERE, 40_081, NEIGHBOUR)
+        assert not is_open(address, 80, NEIGHBOUR)
+        subprocess.run(["ip", "route", "delete", address], check=True)
+
+        engine.run("nft", "delete", "table", "inet", f"raftyard_{HOME}")
+        new = runtime.create(wanted(2, *command, kind="container", image="busybox:1", ports=ports[:1]))
+        new_port = dict(seen(runtime, new).ports)[80]
+        until(lambda: is_open(THERE, new_port))
+        assert not is_open(THERE, new_port, NEIGHBOUR) and not is_open(THERE, older_port, NEIGHBOUR)
+
+        insecure.observe(None, {})
+        until(lambda: is_open(THERE, new_port, NEIGHBOUR), PATIENCE_S)
     finally:
         clear(runtime)
 

@@ -16,6 +16,7 @@ pytestmark = [
     pytest.mark.release("takeovers"),
     pytest.mark.parametrize("raftyard", ["docker"], indirect=True),
 ]
+MTU = "com.docker.network.driver.mtu"
 
 
 @pytest.fixture
@@ -60,12 +61,12 @@ def test_a_takeover_lists_changes_by_hand_and_an_edited_network_is_reported_unti
     port, *_ = re.findall(r":(\d+)->80/tcp \(Docker\)", site.run("raftyard service inspect site_web"))
     assert visit(site, port) == "web"
 
-    write_file(site, {"networks": {"default": {"internal": True}}}, web={"ports": ["80"]}, worker={})
+    write_file(site, {"networks": {"default": {"driver_opts": {MTU: "1400"}}}}, web={"ports": ["80"]}, worker={})
     assert "site_default has other settings" in site.run("raftyard up --yes")
     assert "keeps its old settings" in site.run("raftyard status")
     site.run("raftyard down")
     assert "old settings" not in site.run("raftyard up") + site.run("raftyard status")
-    assert site.run("docker network inspect site_default --format {{.Internal}}") == "true"
+    assert site.run("docker network inspect site_default --format {{.Options}}").count(f"{MTU}:1400") == 1
 
 
 @pytest.mark.parametrize("docker_networks", [True, False])

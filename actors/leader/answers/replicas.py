@@ -122,6 +122,8 @@ class _ServiceReplicas:
             return row | {"state": row["last_end"]["state"], "age_s": row["last_end"]["age_s"]}
         if slot in self._final_slots:  # The history has a limit.
             return row | {"state": "completed" if slot in self._completed_slots else "exited"}
+        if record.spec.is_cron and not record.replicas and self._state.is_trial():
+            return row | {"state": "suspended", "reason": "this cluster is a trial"}
         if not record.replicas and self._why_held:
             return row | {"state": "scheduled", "reason": self._why_held}
         if not record.replicas:

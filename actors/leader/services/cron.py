@@ -64,7 +64,7 @@ class Cron(Controller):
         crons = self.leader.state.crons()
         if len(self._next) > len(crons):
             self._next = {}
-        if not crons:
+        if not crons or self.leader.state.is_trial():
             return []
         wall_ms = self.term.wall_ms()
         due: list[Command] = []
@@ -128,6 +128,8 @@ class Cron(Controller):
         """Describe when the service is due next, or why not, ready for JSON."""
         decided_ms = None if record.cron is None else record.cron.decided_ms
         value: NextRun = {"next_run": None}
+        if self.leader.state.is_trial():
+            return value | {"problem": "schedules are suspended in a trial"}
         if decided_ms is None or not record.spec.replicas:
             return value
         due = self._next_run(CronService(record.name, record.version, record.spec, decided_ms))

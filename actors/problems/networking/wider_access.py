@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ...responses import Danger
 from ...state.specs.containers import Network, name_in_stack
 from ...state.specs.domains import list_own_ports
-from ...state.specs.network_limits import find_binding, is_isolated
+from ...state.specs.network_limits import find_binding, is_isolated, list_own_networks
 from ...state.specs.service import (
     HostPort,
     ServiceSpec,
@@ -163,14 +163,17 @@ class AccessComparison:
 
 
 def list_edited_networks(stack: str, before: Specs, after: Specs) -> Iterator[Danger]:
-    """List the networks whose settings have changed in the file. An engine cannot change a network, and only recreates
-    it once all containers have left it."""
+    """List the networks that open, or whose other settings have changed in the file. Those settings only apply once
+    all containers have left the network."""
     old = _list_networks(stack, before)
     for name, network in _list_networks(stack, after).items():
-        if old.get(name, network) != network:
-            change = "is no longer internal" if old[name].internal and not network.internal else "has other settings"
+        earlier = old.get(name, network)
+        if earlier.internal and not network.internal:
+            sentence = f"The network {name} is no longer internal, so its services can reach the outside."
+            yield Danger(kind="network-opened", service="", sentence=sentence)
+        if replace(earlier, internal=network.internal) != network:
             sentence = (
-                f"The network {name} {change} in the file, but cannot change while it has containers. "
+                f"The network {name} has other settings in the file, but cannot change while it has containers. "
                 "To apply that, run `raftyard down`, and deploy again."
             )
             yield Danger(kind="network-edited", service="", sentence=sentence)
@@ -178,13 +181,13 @@ def list_edited_networks(stack: str, before: Specs, after: Specs) -> Iterator[Da
 
 def _list_networks(stack: str, specs: Specs) -> dict[str, Network]:
     """Return the settings with which the stack's networks are created."""
-    networks = {}
+    networks: dict[str, Network] = {}
     for spec in specs.values():
-        joined = {} if spec.network_mode else spec.networks or {"default": Network()}
-        for name, network in joined.items():
-            if not network.external:
-                created = replace(network, aliases=(), ipv4_address="", ipv6_address="", exact_name=False)
-                networks[name_in_stack(network, name, stack)] = created
+        for name, network in list_own_networks(spec).items():
+            full_name = name_in_stack(network, name, stack)
+            internal = network.internal or networks.get(full_name, network).internal
+            created = replace(network, aliases=(), ipv4_address="", ipv6_address="", exact_name=False)
+            networks[full_name] = replace(created, internal=internal)
     return networks
 
 

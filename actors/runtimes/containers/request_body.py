@@ -27,7 +27,7 @@ from .compose_likeness import HOSTNAME, like_compose
 from .container_files import archive_of, file_volumes, filled_directories
 from .endpoints import endpoints, networks_of
 from .images.identity import ImageIdentity
-from .labels import IN_DOCKER_NETWORKS, LABEL, WARNINGS
+from .labels import CONFINED, IN_DOCKER_NETWORKS, LABEL, PRIVATE_PORTS, WARNINGS
 from .log_config import choose_log_config, with_rotation
 from .members import as_member
 from .shown_health import with_shown_health
@@ -49,6 +49,8 @@ class EngineFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Whether Raftyard decides the health that the engine reports for this container (`shown_health.py`)."""
     publish_at: str = ""
     """Where ports are published if the addresses of containers cannot be reached from here."""
+    private_ports: tuple[int, ...] = ()
+    """The ports to use there (`count_private_ports`). Without them, the engine selects ports."""
     host_ip: str = ""
     """The address for ports with mode `host` that do not specify an address. Empty means all addresses of the
     machine."""
@@ -142,6 +144,10 @@ def _all_labels(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, str]:
         labels[IN_DOCKER_NETWORKS] = wanted.stack
     if spec.hostname:
         labels[HOSTNAME] = spec.hostname
+    if facts.private_ports:
+        labels[PRIVATE_PORTS] = " ".join(map(str, facts.private_ports))
+    if wanted.is_confined:
+        labels[CONFINED] = "true"
     if facts.outdated_networks:
         labels[f"{LABEL}outdated-networks"] = " ".join(facts.outdated_networks)
     if facts.outdated_volumes:
@@ -188,6 +194,11 @@ def _ports(spec: ServiceSpec) -> tuple[HostPort, ...]:
     if not number or any((port.target or port.published) == number for port in spec.ports):
         return spec.ports
     return (*spec.ports, HostPort(published=0, target=number, mode="ingress"))
+
+
+def count_private_ports(spec: ServiceSpec) -> int:
+    """Count the ports that only this host needs to reach, for its proxy and its health checks."""
+    return 0 if _shares_network(spec) else sum(port.mode != "host" for port in _ports(spec))
 
 
 def _shares_network(spec: ServiceSpec) -> bool:
@@ -334,11 +345,12 @@ def _bindings(spec: ServiceSpec, facts: EngineFacts) -> dict[str, list[dict[str,
     if _shares_network(spec):
         return {}
     bindings: dict[str, list[dict[str, str]]] = {}
+    private_ports = iter(facts.private_ports)
     for port in _ports(spec):
         if port.mode == "host":
             place = {"HostIp": port.host_ip or facts.host_ip, "HostPort": str(port.published or "")}
         elif facts.publish_at:
-            place = {"HostIp": facts.publish_at, "HostPort": ""}
+            place = {"HostIp": facts.publish_at, "HostPort": str(next(private_ports, ""))}
         else:
             continue
         bindings.setdefault(_inside(port), []).append(place)

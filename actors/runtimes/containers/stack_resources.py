@@ -25,6 +25,7 @@ from .network_names import original_name
 from .networks.checks import has_other_settings, has_removed_settings, label_stated_settings
 from .networks.connector_request import LABEL as CONNECTOR
 from .networks.podman_networks import create_in_podman
+from .networks.recreation import is_own_network, recreate_network
 from .networks.spanning_networks import SpanningNetworks
 from .volumes.preparation import VolumePreparation
 
@@ -107,7 +108,8 @@ class StackResources:
     def _provided(self, wanted: DesiredReplica, name: str, network: Network) -> str:
         """Make sure that a network exists, and return its name in the engine."""
         found_s, here, is_dockers = self._found.get(name, (-_LOOK_AGAIN_S, "", False))
-        if found_s + _LOOK_AGAIN_S <= time.monotonic() or is_dockers != wanted.has_docker_networks:
+        is_due = found_s + _LOOK_AGAIN_S <= time.monotonic() or is_dockers != wanted.has_docker_networks
+        if is_due or _must_toggle(self._described.get(here), wanted, network):
             here = self._make_network(wanted, name, network)
             self._found[name] = time.monotonic(), here, wanted.has_docker_networks
         return here
@@ -218,10 +220,21 @@ class StackResources:
                 else:
                     client.create_network(here, driver=network.driver or "bridge", **settings)
                 known |= {other["Name"]: other for other in client.networks(names=[here])}
+            elif _must_toggle(known[here], wanted, network):
+                self._toggle_internal(known[here])
+                known |= {other["Name"]: other for other in client.networks(names=[here])}
             self._described |= known
             if place is not None:
                 self._spanning.join(here, place)
             return here
+
+    def _toggle_internal(self, network: Mapping[str, Any]) -> None:
+        """Make a network internal, or open it. Raises EngineConflict while a container is being created in it."""
+        name = network["Name"]
+        if self._in_use[name] > 0:
+            raise EngineConflict(f"the network {name} cannot change while a container joins it")
+        with self._spanning.detached(name):
+            recreate_network(self._api, network, internal=not network.get("Internal"))
 
     def _is_left(self, wanted: DesiredReplica, network: Mapping[str, Any]) -> bool:
         """Check whether this is a Docker network that the stack no longer uses, so that our network can take its name.
@@ -297,6 +310,13 @@ class StackResources:
         except EngineFailure:
             return False
         return True
+
+
+def _must_toggle(found: Mapping[str, Any] | None, wanted: DesiredReplica, network: Network) -> bool:
+    """Check whether the stack's own network exists with the wrong setting `internal`."""
+    if found is None or network.external or bool(found.get("Internal")) == network.internal:
+        return False
+    return is_own_network(found, wanted)
 
 
 def _check_cluster(kind: str, name: str, wanted: DesiredReplica, found: Mapping[str, Any]) -> None:

@@ -129,7 +129,7 @@ class Queries(ServiceQueries, ReleaseQueries, NodeQueries):
         return self._tables.cluster_backups
 
     def is_trial(self) -> bool:
-        """Whether this is a restored copy that must not write to any repository."""
+        """Whether this is a restored copy that must not write to any repository, or affect the outside."""
         return self._tables.is_trial
 
     def rebalance(self) -> Rebalance | None:

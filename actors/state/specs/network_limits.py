@@ -2,12 +2,32 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from ipaddress import ip_address
 
-from .containers import name_in_stack
+from .containers import Network, name_in_stack
 from .service import ServiceSpec
 
 BINDING_OPTION = "com.docker.network.bridge.host_binding_ipv4"
+
+
+def list_own_networks(spec: ServiceSpec) -> Mapping[str, Network]:
+    """Return the networks that a service joins and that are not external, by their names in its spec."""
+    if spec.network_mode:
+        return {}
+    joined = spec.networks or {"default": Network()}
+    return {name: network for name, network in joined.items() if not network.external}
+
+
+def find_toggled_network(before: ServiceSpec, after: ServiceSpec) -> str:
+    """Name a network that is internal in only one of these specs. Empty if there is none."""
+    if before.networks == after.networks:
+        return ""
+    earlier = list_own_networks(before)
+    for name, network in list_own_networks(after).items():
+        if name in earlier and earlier[name].internal != network.internal:
+            return name
+    return ""
 
 
 def is_isolated(spec: ServiceSpec) -> bool:

@@ -116,6 +116,7 @@ class EngineApi:
         self.newest_api = ""
         """The newest version of the API that it offers, which may be newer than the one in use."""
         self.is_podman = False
+        self.is_rootless = False
         self.has_containerd_store = False
         """Whether its images are in Docker's containerd image store."""
         self.has_user_chain = False
@@ -205,6 +206,7 @@ class EngineApi:
                 self._identify(info)
                 self.version = f"{'Podman' if self.is_podman else 'Docker'} {info['ServerVersion']}"
                 self.built = client.version().get("BuildTime", "")[:10] if self.version == DEBIAN_12_DOCKER else ""
+                self.is_rootless = any("rootless" in option for option in info.get("SecurityOptions") or ())
                 out_of_reach = "127.0.0.1" if self._is_out_of_reach(info) else ""
                 self.publishes_at = machine_address(self._address) or out_of_reach
                 client.hooks["response"].append(self._note_answer)
@@ -229,5 +231,4 @@ class EngineApi:
             raise EngineRefused(f"{self.url} and {first} are the same container engine: use the same address for both")
 
     def _is_out_of_reach(self, info: Mapping[str, Any]) -> bool:
-        is_rootless = any("rootless" in option for option in info.get("SecurityOptions") or ())
-        return is_rootless or sys.platform != "linux" or "Docker Desktop" in str(info.get("OperatingSystem"))
+        return self.is_rootless or sys.platform != "linux" or "Docker Desktop" in str(info.get("OperatingSystem"))

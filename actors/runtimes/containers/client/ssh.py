@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Sequence
+from ipaddress import ip_address
 from shutil import rmtree
 from socket import socketpair
 from tempfile import TemporaryFile, mkdtemp
@@ -35,6 +36,16 @@ def ssh_hostname(url: str) -> str:
     ran = subprocess.run(_command(url, flags="G"), capture_output=True, text=True, timeout=10, check=False)
     names = [line.partition(" ")[2] for line in ran.stdout.splitlines() if line.startswith("hostname ")]
     return names[0] if names else urlsplit(url).hostname or ""
+
+
+def ssh_client_address(url: str) -> str:
+    """Return this machine's address as the other machine sees it. Empty if the key may not run other commands."""
+    command = _command(url, "echo $SSH_CONNECTION", options=_OPTIONS, flags="n")
+    try:
+        ran = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False, start_new_session=True)
+        return str(ip_address(ran.stdout.partition(" ")[0]))
+    except (subprocess.TimeoutExpired, ValueError):
+        return ""
 
 
 class _SshConnection(HTTPConnection):

@@ -15,7 +15,8 @@ from ..client.api import EngineFailure
 
 RANGE = "raftyard.range"
 """A label on networks, with the address range for replicas. Podman's compatible API does not report this range."""
-_BRIDGE, _MTU = "com.docker.network.bridge.name", "com.docker.network.driver.mtu"
+BRIDGE_OPTION = "com.docker.network.bridge.name"
+_MTU = "com.docker.network.driver.mtu"
 
 
 def create_in_podman(
@@ -42,11 +43,24 @@ def create_in_podman(
         "options": {"isolate": "true"} | ({"mtu": options[_MTU]} if _MTU in options else {}),
         "subnets": [_subnet(pool) for pool in pools],
     }
-    if _BRIDGE in options:
-        body["network_interface"] = options[_BRIDGE]
-    answer = client.post(f"{client.base_url}/v4.0.0/libpod/networks/create", json=body, timeout=client.timeout)
+    if BRIDGE_OPTION in options:
+        body["network_interface"] = options[BRIDGE_OPTION]
+    try:
+        call_podman(client, "networks/create", body)
+    except EngineFailure as failure:
+        raise EngineFailure(failure.status, f"the network {name}: {failure}") from failure
+
+
+def call_podman(client: Any, path: str, body: Mapping[str, Any] | None = None) -> Any:
+    """Read from Podman's own API, or post a `body` to it, and return the decoded answer. Raises EngineFailure."""
+    url = f"{client.base_url}/v4.0.0/libpod/{path}"
+    if body is None:
+        answer = client.get(url, timeout=client.timeout)
+    else:
+        answer = client.post(url, json=body, timeout=client.timeout)
     if not answer.ok:
-        raise EngineFailure(answer.status_code, f"the network {name}: {answer.json().get('cause', answer.text)}")
+        raise EngineFailure(answer.status_code, answer.json().get("cause", answer.text))
+    return answer.json()
 
 
 def _subnet(pool: Mapping[str, Any]) -> dict[str, Any]:

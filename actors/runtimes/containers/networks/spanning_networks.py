@@ -8,8 +8,8 @@ services to their replicas. It keeps running when this program stops.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from itertools import islice
 from pathlib import Path
 from threading import Lock
@@ -189,6 +189,15 @@ class SpanningNetworks:
                 return
             with suppress(EngineFailure, OSError):  # The next look repeats it.
                 self._write()  # If the network comes back before that, the connector would not use its new port.
+
+    @contextmanager
+    def detached(self, name: str) -> Iterator[None]:
+        """Keep the connector out of a network while that is recreated. The next `join` connects it again."""
+        with self._lock:
+            self._connector.leave(name)
+            if self._joined:
+                self._write()  # Otherwise, the connector would not use its new port.
+            yield
 
     def end(self) -> None:
         """Remove the connector."""

@@ -189,6 +189,31 @@ def test_a_trial_makes_no_backups(tmp_path: Path) -> None:
                 new.ask(request)
 
 
+@pytest.mark.parametrize("is_trial", [False, True])
+def test_a_trial_runs_no_schedules_and_confines_even_later_deployments(tmp_path: Path, is_trial: bool) -> None:
+    mailer = {"image": "mailer", "mode": "cron", "schedule": "*/5 * * * * *"}
+    with Protected() as old:
+        old.deploy()
+        old.back_up()
+        old.ask(r.ChangeService(service="mailer", body=mailer))
+        new = Restored(old.ask, old.repositories, tmp_path, is_trial=is_trial)
+    with new:
+        engine, created = new.engines["node_0"], set()
+        create = engine._create
+
+        def record(wanted: Any) -> Any:
+            created.add((wanted.service, wanted.is_confined))
+            return create(wanted)
+
+        engine._create = record
+        new.until(lambda: "shop_db" in new.running(), 20)
+        new.ask(r.ChangeService(service="later", body={"image": "later"}))
+        new.run(30)
+        scheduled = set() if is_trial else {("mailer", False)}
+        assert created == {("shop_db", is_trial), ("later", is_trial), *scheduled}
+        assert (new.ask(r.DescribeService(service="mailer"))["cron"]["next_run"] is None) == is_trial
+
+
 def test_settings_come_back_except_for_those_of_the_machine(tmp_path: Path) -> None:
     given = {"CERTIFICATES": "letsencrypt", "WEB_PORTS": "81,444", "ALLOW_MOUNTS": "/a:/b c", "PLAIN_HTTP": "0"}
     stored = portable_settings(load(tmp_path / ".env", given | {"DEFAULT_HOST": "10.0.0.1"}))

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from ...problems.networking.firewall_rules import Guard, PortNumbers, find_guard
-from ..interface import EngineRefused
-from .client.api import EngineApi, refusing
-from .helper_containers import HelperContainers, machine_program
+from ....problems.networking.firewall_rules import Guard, PortNumbers, find_guard
+from ...interface import EngineRefused
+from ..client.api import EngineApi, refusing
+from ..helper_containers import HelperContainers, machine_program
 
 _LABEL = "raftyard.firewall"
 _SAVE = """
