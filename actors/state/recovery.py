@@ -101,6 +101,11 @@ def prepare_new_machine(state: ClusterState, now_ms: int, *, is_trial: bool) -> 
             # A migration runs again, because the backup of its database may be older than its last run.
             if service.name in needed or not (service.spec.is_job or service.completed):
                 service.set_restarts(b"")
+            if is_trial and service.spec.is_cron:
+                # The run that was in progress during the backup is not repeated.
+                service.set_restarts(b"")
+                service.set_replicas(0)
+                tables.services.settle(service)
     tables.notices.clear()
     tables.databases.clear()
     standbys.review(tables, change)

@@ -196,6 +196,7 @@ def test_a_trial_runs_no_schedules_and_confines_even_later_deployments(tmp_path:
         old.deploy()
         old.back_up()
         old.ask(r.ChangeService(service="mailer", body=mailer))
+        old.until(lambda: old.ask(r.DescribeService(service="mailer"))["running"], 20)
         new = Restored(old.ask, old.repositories, tmp_path, is_trial=is_trial)
     with new:
         engine, created = new.engines["node_0"], set()
