@@ -262,6 +262,44 @@ def test_services_on_engines_of_two_machines_find_each_other(engine: RemoteEngin
         print(*yard.lines, yard.stop()[1], sep="\n")
 
 
+@pytest.mark.timeout(300)
+def test_a_network_that_becomes_internal_still_connects_two_machines(engine: RemoteEngine, tmp_path: Path) -> None:
+    settings = {"NODES": "2", "TOKEN": "", "RUNTIME": "container", "STACK_ADDRESSES": "10.128.0.0/14"}
+    here, there = os.environ["RAFTYARD_TEST_DOCKER"], engine.docker()[2]
+    yard = YardProcess(
+        tmp_path, DOCKER_HOST=here, ENGINES=f"node_1=tcp://{THERE}:2376?certs={engine.certs}", **settings
+    )
+    server = {"image": "busybox:1", "command": "httpd -f -p 80 -h /etc", "stop_signal": "SIGKILL"}
+    services = {
+        node: server | {"deploy": {"placement": {"constraints": [f"node.id == {node}"]}}}
+        for node in ("node_0", "node_1")
+    }
+
+    def find_replica(url: str) -> Any:
+        id = ask_engine(url, "ps", "--quiet", "--filter", "label=raftyard.stack=far")
+        return json.loads(ask_engine(url, "inspect", id))[0]
+
+    def is_connected() -> bool:
+        # Some versions of Docker find no names on other hosts from an internal network.
+        address = find_replica(there)["NetworkSettings"]["Networks"]["far_default"]["IPAddress"]
+        script = f"wget -q -T 2 -O - http://{address}/passwd || true"
+        return "root" in ask_engine(here, "exec", find_replica(here)["Id"], "sh", "-c", script)
+
+    try:
+        yard.wait_for_line("leads cluster 0")
+        for internal in (False, True):
+            file = {"services": services, "networks": {"default": {"internal": internal}}}
+            (tmp_path / "compose.json").write_text(json.dumps(file))
+            raftyard(yard, "stack", "deploy", "compose.json", "far", "--wait")
+            for url in (here, there):
+                assert json.loads(ask_engine(url, "network", "inspect", "far_default"))[0]["Internal"] == internal
+            until(is_connected, PATIENCE_S)
+        raftyard(yard, "stack", "remove", "far")
+        until(lambda: not containers_of(engine), PATIENCE_S)
+    finally:
+        print(*yard.lines, yard.stop()[1], sep="\n")
+
+
 def containers_of(engine: RemoteEngine) -> list[str]:
     """The host names of the containers there."""
     return subprocess.run(engine.docker("ps", "-q"), capture_output=True, text=True, check=True).stdout.split()
