@@ -74,6 +74,7 @@ def test_a_network_closes_and_opens_around_the_containers_in_it(containers: Dock
     assert can_send_mail(engine, stopped)
 
 
+@pytest.mark.release("long-engine-tests")
 def test_a_stack_does_not_open_a_network_that_somebody_else_has_created(containers: DockerRuntime) -> None:
     ask_engine(containers.address, "network", "create", "--internal", "by-hand")
     id = containers.create(web_server(1, networks={"by-hand": Network(exact_name=True)}))
