@@ -26,6 +26,8 @@ class BackupPromises:
         self._shop = shop
         self._reported: dict[str, set[str]] = {name: set() for name in (*shop.volumes, CLUSTER)}
         """The IDs of the successful backups, by volume."""
+        self._deleted: set[str] = set()
+        """The backups that the test has deleted. The server lists them until it reads the repository again."""
         self._before_loss: dict[Path, set[str]] = {}
         """For each repository that has lost a file, its backups at that time."""
         self._acknowledged: set[str] = set()
@@ -48,10 +50,11 @@ class BackupPromises:
         return self._expected.get(id, self._acknowledged)
 
     def note_backups(self, name: str, backups: list[dict]) -> None:
-        self._reported[name] |= {backup["id"] for backup in backups}
+        self._reported[name] |= {backup["id"] for backup in backups} - self._deleted
 
     def note_deletion(self, ids: list[str]) -> None:
-        self._reported = {name: reported - {*ids} for name, reported in self._reported.items()}
+        self._deleted.update(ids)
+        self._reported = {name: reported - self._deleted for name, reported in self._reported.items()}
 
     def note_loss(self, repository: Path) -> None:
         self._before_loss[repository] = self._list_ids(repository)

@@ -15,7 +15,7 @@ from ...state.specs.backups import VolumeBackup
 from ...state.values.volume_backups import CANCELLED, BackupJobKind, Snapshot
 from ..engine_messages import CallResult
 from ..runtime_calls import Lane, RuntimeCalls
-from .required_paths import check_destination
+from .required_paths import look_for_directory
 from .storage import EngineStorage
 
 JobKey = tuple[str, int, str]
@@ -124,7 +124,7 @@ class BackupJobs:
             ended(_status(job, problem, has_ended=job.is_cancelled or not must_finish))
 
         if job.must_exist:
-            check_destination(self._calls, job.volume, run_if_present)
+            look_for_directory(self._calls, job.volume, run_if_present)
         elif job.kind == "backup" or (job.kind == "restore" and job.needs_volume):
             self._storage.find_now(cluster, job.volume, found)  # Mounting it would create it.
         else:

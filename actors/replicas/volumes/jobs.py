@@ -20,7 +20,7 @@ from ..runtime_calls import RuntimeCalls
 from .backup_jobs import BackupJobs, JobKey
 from .copies import VolumeCopies
 from .receiver import copy_mark
-from .required_paths import check_destination
+from .required_paths import look_for_directory
 from .sender import CopyStatus
 from .storage import EngineStorage
 
@@ -212,7 +212,7 @@ class VolumeJobs:
             if work is None or work.job.kind != "receive" or request.volume != request.name:
                 return
             if work.job.must_exist:
-                check_destination(self._calls, request.name, partial(self._accept, request))
+                look_for_directory(self._calls, request.name, partial(self._accept, request))
                 return
         self._accept(request)
 

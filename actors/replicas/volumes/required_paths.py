@@ -88,7 +88,7 @@ def _list_paths(replica: DesiredReplica) -> tuple[str, ...]:
     return tuple([mount.source for mount in select_required(replica.spec.volumes)])
 
 
-def check_destination(calls: RuntimeCalls, path: str, then: Callable[[str], None]) -> None:
+def look_for_directory(calls: RuntimeCalls, path: str, then: Callable[[str], None]) -> None:
     """Look for a required directory before a backup, restore or move uses it. `then` receives the problem, if any."""
 
     def checked(result: CallResult[tuple[str, ...]]) -> None:

@@ -15,7 +15,7 @@ from ..specs.volumes import SLOT, is_among, is_anonymous, of_slot, slot_with
 from ..tables.cluster_tables import ClusterTables
 from ..tables.tasks import NO_TASKS
 from ..tables.volume_backups import BackupRecord
-from ..tables.volume_places import anonymous_places, tasks_with
+from ..tables.volume_places import list_slots_with_data, tasks_with
 from ..values.copies import Pool
 from ..values.volume_backups import AnonymousPath, ReplicaMount, SshKey
 from ..volumes.anonymous_data import list_anonymous_paths
@@ -112,9 +112,7 @@ class VolumeQueries:
         return None if current is None else current.data_number
 
     def slots_with_data(self, service: str) -> list[int]:
-        """List the slots of a service that have anonymous volumes, in the order in which replicas should take them."""
-        places = anonymous_places(self._tables, service)
-        return sorted(places, key=lambda slot: places[slot].is_spare)
+        return list_slots_with_data(self._tables, service)
 
     def kept_for_ms(self, volume: str, now_ms: int) -> int | None:
         """Return how much longer the anonymous volume of a removed replica is kept. None for all other volumes."""

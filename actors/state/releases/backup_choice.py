@@ -32,7 +32,7 @@ def list_endangered(tables: ClusterTables, subject: Subject, wait: BackupWait) -
         elif _has_new_program(tables, history, service):  # Applications also migrate when they start.
             endangered += _select_reached(tables, service, candidates)
     wanted = [backed for backed in candidates if backed in endangered and backed.settings.before_release]
-    return [backed for backed in wanted if _has_data(tables, backed)]
+    return [backed for backed in wanted if _has_data_to_lose(tables, backed)]
 
 
 def _select_reached(tables: ClusterTables, service: Service, candidates: list[BackedUp]) -> list[BackedUp]:
@@ -66,7 +66,7 @@ def _belongs_to(tables: ClusterTables, subject: Subject, backed: BackedUp) -> bo
     return subject_of(owner.stack, owner.name) == subject
 
 
-def _has_data(tables: ClusterTables, backed: BackedUp) -> bool:
+def _has_data_to_lose(tables: ClusterTables, backed: BackedUp) -> bool:
     """Whether a volume has data to lose. Data that this cluster has used counts even while it is missing, because it
     may return. A new volume has none, and neither has one that waits for its first restore."""
     volumes, name = tables.volumes, backed.volume

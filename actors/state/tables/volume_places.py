@@ -194,6 +194,12 @@ def anonymous_places(tables: ClusterTables, service: str) -> dict[int, Volume]:
     return {slot: places[name] for owner, slot, name in owners if owner == service}
 
 
+def list_slots_with_data(tables: ClusterTables, service: str) -> list[int]:
+    """List the slots of a service that have anonymous volumes, in the order in which replicas should take them."""
+    places = anonymous_places(tables, service)
+    return sorted(places, key=lambda slot: places[slot].is_spare)
+
+
 def forget_lost_slots(tables: ClusterTables, service: str) -> None:
     """Keep a returning service from waiting for anonymous volumes that were never used, or whose host has left."""
     for volume in anonymous_places(tables, service).values():

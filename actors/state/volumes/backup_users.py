@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from ..specs.databases.backups import holds_database
 from ..specs.directories import contains, normalized
 from ..specs.volumes import has_no_name, is_among, name_of, of_slot, written_mounts
-from ..tables.volume_places import anonymous_places
+from ..tables.volume_places import list_slots_with_data
 from ..values.volume_backups import ReplicaMount, is_enclosed
 from .anonymous_data import list_anonymous_paths
 from .backed_up import BackedUp, backed_up
@@ -57,9 +57,8 @@ def map_enclosed_services(tables: ClusterTables) -> dict[str, list[str]]:
 
 def _list_slots(tables: ClusterTables, service: Service) -> list[int]:
     """List the slots in which the replicas run, or would run. A service without replicas keeps the data of one."""
-    places = anonymous_places(tables, service.name)
     count = max(service.replicas, 1)
-    with_data = sorted(places, key=lambda slot: places[slot].is_spare)
+    with_data = list_slots_with_data(tables, service.name)
     return [*dict.fromkeys([*with_data, *range(1, count + 1)])][:count]
 
 

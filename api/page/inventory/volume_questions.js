@@ -23,6 +23,7 @@ export async function restoreQuestion({ actions, cluster }, { name, pool, servic
   if (!hosts.length) throw new Error(`No host can take ${name} at the moment.`);
   const dateOf = (time) => new Date(time).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
   const isDamaged = (id) => Boolean(backups.find((backup) => backup.id === id).is_damaged);
+  const isUnpaused = (id) => Boolean(backups.find((backup) => backup.id === id).is_unpaused);
   const textOf = (
     { id, age_s: since, is_empty: isEmpty, is_replaced: isReplaced, lacks, release, size_mib: size, time },
   ) =>
@@ -32,6 +33,7 @@ export async function restoreQuestion({ actions, cluster }, { name, pool, servic
       isEmpty ? 'empty' : size != null && bytes(size),
       isDamaged(id) && 'damaged',
       lacks && 'incomplete',
+      isUnpaused(id) && 'not paused',
       release && `before release ${release}`,
       isReplaced && 'replaced by a restore',
     ].filter(Boolean).join(' · ');
@@ -42,6 +44,7 @@ export async function restoreQuestion({ actions, cluster }, { name, pool, servic
     } will be missing from the volume.`,
     lacksOf(id) && `This backup lacks ${some(lacksOf(id))}, which is not restored.`,
     isDamaged(id) && 'This backup is damaged: restic has cut lost data out of its files. Only the rest is restored.',
+    isUnpaused(id) && 'This backup may be inconsistent, because it could not pause its services.',
     id === chosen && other &&
     `The other choice is the backup of ${textOf(backups.find((backup) => backup.id === other))}.`,
     present === 'discard' && !isDamaged(id)
