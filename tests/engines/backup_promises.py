@@ -73,14 +73,14 @@ class BackupPromises:
         """Every backup that reported success can be restored, or the status says, once, that its repository has lost
         data. A paused one shows a single moment. Returns the damaged backups by repository."""
         damaged: dict[Path, list[str]] = {}
-        warnings = [one["sentence"] for one in self._shop.list_problems() if one["kind"] == "repository-lost-data"]
+        warnings = [one for one in self._shop.list_problems() if one["kind"] == "repository-lost-data"]
         for repository in self._shop.repositories:
             if self._has_unseen_loss(repository):
                 continue
             names = self._list_names(repository)
             damaged[repository] = [id for name in names for id in self._list_damaged(name)]
-            words = ["the cluster" if name == CLUSTER else name for name in names]
-            about_it = [sentence for sentence in warnings if any(word in sentence for word in words)]
+            words = _describe_owners(names)
+            about_it = [one["sentence"] for one in warnings if one["about"] == str(repository)]
             assert repository in self._before_loss or not about_it, f"a false alarm: {about_it}"
             if damaged[repository]:
                 assert len(about_it) == 1, f"{damaged[repository]} cannot be restored, and the status says {about_it}"
@@ -180,6 +180,13 @@ class BackupPromises:
             hosts = [f"--host={name}" for name in self._shop.volumes]
             unfinished = json.loads(restic(repository, "snapshots", "--no-lock", "--json", "--tag=unfinished", *hosts))
             assert not unfinished, f"unfinished snapshots are left: {unfinished}"
+
+
+def _describe_owners(names: list[str]) -> list[str]:
+    """Return the words that a warning about their repository must have. It counts the volumes if there are many."""
+    volumes = [name for name in names if name != CLUSTER]
+    words = volumes if len(volumes) <= 3 else [f"{len(volumes)} volumes"]
+    return [*words, "the cluster"] if CLUSTER in names else words
 
 
 def _check_database(files: Files) -> str:
