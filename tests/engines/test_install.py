@@ -91,6 +91,10 @@ def test_an_installed_server_and_its_services_survive_a_restart(server: Machine)
     server.shell("timeout 300 docker info || { systemctl list-jobs; journalctl --boot --lines 100; false; }")
     until(lambda: answers(server), PATIENCE_S)
     until(lambda: running(server) == 2 and is_well(server), PATIENCE_S)
+    # The process sees a visitor with a public address as a stranger.
+    server.shell("ip address add 198.51.100.7 dev lo && curl --fail --silent 198.51.100.7:81/?stranger")
+    visit = until(lambda: server.run("raftyard logs site | grep stranger").stdout, PATIENCE_S)
+    assert "192.88.99.1" in visit
 
 
 def test_the_second_installation_only_applies_changed_settings(server: Machine) -> None:

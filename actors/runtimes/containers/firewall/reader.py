@@ -7,7 +7,7 @@ from ...interface import EngineRefused
 from ..client.api import EngineApi, refusing
 from ..helper_containers import HelperContainers, machine_program
 
-_LABEL = "raftyard.firewall"
+_LABEL = "raftyard.firewall-reader"
 _SAVE = """
     for variant in nft legacy; do
         "xtables-$variant-multi" iptables-save 2>/dev/null

@@ -59,7 +59,7 @@ def recreate_network(api: EngineApi, found: EngineNetwork, *, internal: bool) ->
 
 
 def _list_endpoints(api: EngineApi, network: str, *, needs_names: bool) -> list[_Endpoint]:
-    """List the containers of a network, those with an address first. With `needs_names`, replicas can no longer ask
+    """List the containers of a network. Any with an address come first. With `needs_names`, replicas can no longer ask
     the connector, so the engine has to know their names."""
     with api.client() as client:
         rows = client.containers(all=True, filters={"network": [network]})
