@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from raftyard.actors.portable.terminals import escaped_output, print_in_utf_8
+from raftyard.escaping import escaped_output
 
 from . import help_pages, server_options
 from .command_table import MODULES
@@ -36,6 +36,7 @@ class _MainGroup(ComposeHabits):
     def invoke(self, ctx: click.Context) -> Any:
         """Run the selected command. Errors in a server's settings or data are reported in the same way as the command's
         own errors."""
+        from raftyard.actors.portable.terminals import print_in_utf_8
         from raftyard.server.errors import CannotStart
 
         print_in_utf_8()

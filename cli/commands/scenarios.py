@@ -20,8 +20,8 @@ import click
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.portable.parallel import count_workers, start_pool
-from raftyard.actors.portable.terminals import unescaped
 from raftyard.actors.storage.text_files import read_text
+from raftyard.escaping import unescaped
 
 from ..client.declaring import Commands
 from ..errors import Failed, Invalid

@@ -10,7 +10,7 @@ from itertools import groupby
 
 import click
 
-from raftyard.actors.portable.terminals import unescaped
+from raftyard.escaping import unescaped
 
 from ..wrapping import echo_wrapped
 from .printing import Answer

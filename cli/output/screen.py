@@ -13,7 +13,8 @@ import click
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.printable import printable
-from raftyard.actors.portable.terminals import single_keys, unescaped, wait_for_input
+from raftyard.actors.portable.terminals import single_keys, wait_for_input
+from raftyard.escaping import unescaped
 
 from ..wrapping import shorten_words, terminal_size
 

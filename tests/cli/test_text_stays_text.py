@@ -12,8 +12,8 @@ from served_simulation import ServedSimulation, served_simulation
 
 from raftyard.actors.errors import InvalidRequest, NotFound
 from raftyard.actors.frontdoor.services import new_names
-from raftyard.actors.portable.terminals import escaped_output, unescaped
 from raftyard.actors.problems.kinds import problem
+from raftyard.escaping import escaped_output, unescaped
 
 ESCAPES = "a\x1b]0;title\x07\x1b[2J\x9b\r"
 FORGED = "All is well"

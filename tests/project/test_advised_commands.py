@@ -21,6 +21,7 @@ COMMAND = re.compile(
 QUOTES = ("quote", "shlex.quote", "shlex.join", "command_line")
 NEEDS_NO_QUOTES = {
     "actors/causes/kinds.py": ("self.command",),
+    "actors/problems/kinds.py": ("PROVIDE_STRANGER",),
     "actors/problems/services/wording.py": ("port", "command"),
     "actors/projects/path_decisions.py": ("revoke",),
     "actors/projects/relative_paths.py": ("options.in_place_command",),

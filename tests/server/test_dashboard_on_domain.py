@@ -74,9 +74,9 @@ def test_the_domain_leads_to_the_server_and_never_without_a_token(running: Progr
 
     # HAProxy outlives the program, and a server with simulated replicas leaves it alone.
     running.stop()
-    running.settings = {"SERVER_NAMES": DOMAIN}
+    running.settings = {"SERVER_NAMES": DOMAIN, "TOKEN": "secret"}
     running.start()
-    assert status(running, "GET", "/clusters") == 503
+    assert status(running, "GET", "/clusters", **TOKEN) == 503
 
 
 def test_a_server_that_needs_no_token_refuses_the_setting() -> None:

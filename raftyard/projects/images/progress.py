@@ -6,8 +6,8 @@ import sys
 import time
 from collections.abc import Callable
 
-from raftyard.actors.portable.terminals import unescaped
 from raftyard.actors.problems.words import format_size
+from raftyard.escaping import unescaped
 
 _LOG_EVERY_S = 10.0
 _ERASE_LINE = "\r\x1b[K"
