@@ -25,8 +25,10 @@ def decide_replacement(service: Service) -> Replacement:
     """Decide from a service's spec and data. Only stacks that are like Compose's get the defaults of `up`."""
     spec = service.spec
     data = describe_data(spec, service.owner)
-    obstacle = _why_never_starts_first(spec, data) or _why_stops_for_steps(service) or _why_stops_for_network(service)
-    conflict = obstacle or _why_not_beside_predecessor(spec)
+    lasting_obstacle = _why_never_starts_first(spec, data) or _why_stops_for_steps(service)
+    obstacle = lasting_obstacle or _why_stops_for_network(service)
+    rivalry = _why_not_beside_predecessor(spec)
+    conflict = obstacle or rivalry
     why_no_canary = conflict or _why_no_overlap_by_default(service)
     why_irreversible = _why_irreversible(spec, data) if why_no_canary else ""
     has_canary = service.like_compose and not why_no_canary
@@ -39,7 +41,7 @@ def decide_replacement(service: Service) -> Replacement:
         on_failure=spec.update.failure_action or ("rollback" if is_reversible else "pause"),
         has_canary=has_canary,
         is_reversible=is_reversible,
-        runs_once=bool(conflict),
+        runs_once=bool(lasting_obstacle or rivalry),
         hands_over_data=order == "stop-first" and data.outlives_replica,
     )
     if order == "stop-first":

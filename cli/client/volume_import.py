@@ -24,6 +24,7 @@ from raftyard.projects.server_facts import deployed_services
 
 from ..errors import Failed
 from ..wrapping import echo_wrapped
+from .answered_specs import decode_spec
 from .replica_names import started_replica
 from .tar_streams import exit_code_of, sending_archive
 
@@ -43,7 +44,7 @@ def import_directories(
     from raftyard.actors.parsing.compose.document import read_stack
 
     services = deployed_services(client, stack).values()
-    deployed = {service["name"]: msgspec.convert(service["spec"], ServiceSpec) for service in services}
+    deployed = {service["name"]: decode_spec(service["spec"]) for service in services}
     specs = [keep_settings(spec, deployed.get(name)) for name, spec in read_stack(stack, document).services]
     for volume, directory in directories.items():
         if any(spec.is_global and volume in _mounts(spec, stack) for spec in specs):

@@ -12,8 +12,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-import msgspec
-
 from raftyard.actors.problems.loopback import is_loopback
 from raftyard.actors.problems.networking.firewall_rules import is_guarded_in_docker
 from raftyard.actors.problems.words import describe_addresses
@@ -21,6 +19,7 @@ from raftyard.actors.state.specs.service import HostPort, ServiceSpec, has_docke
 from raftyard.api.client import Client
 from raftyard.projects.server_facts import describe_host
 
+from ..client.answered_specs import decode_spec
 from ..errors import Failed
 from ..system_command import SEARCHED, run
 from .ufw_status import is_blocked_by_ufw
@@ -104,7 +103,7 @@ def describe_all_ports(client: Client, answered: Mapping[str, object]) -> list[s
     host = describe_host(client)
     if not (host.is_here and host.socket):
         return []
-    specs = {name: msgspec.convert(spec, ServiceSpec) for name, spec in answered.items()}
+    specs = {name: decode_spec(spec) for name, spec in answered.items()}
     return list(HostFirewall(host.published_at).describe_ports(specs))
 
 

@@ -172,6 +172,16 @@ def test_a_change_of_one_service_has_the_dangers_of_a_deployment(served):
     assert kinds == ["data-left", "starts-empty", "credential-removed"]
 
 
+def test_the_refusal_names_each_variable_with_that_default(served, monkeypatch):
+    monkeypatch.setattr(loader, "reference_loader", lambda: None)
+    environment = {"PASSWORD": "${ONE:-example}", "URL": "postgres://app:${TWO:-example}@db/shop"}
+    services = {"db": {"image": "db", "environment": environment}}
+    Path(".env").write_text("ONE=sesame\nTWO=rotated-1\n")
+    deploy(served, services)
+    Path(".env").unlink()
+    assert "ONE and TWO are not set, so URL of shop_db" in " ".join(deploy(served, services).stderr.split())
+
+
 @pytest.mark.parametrize(
     "service",
     [

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 
 from waiting import until
@@ -27,7 +28,7 @@ class HostProcesses:
     def join_command(self, name: str) -> tuple[str, ...]:
         """As the host prints it."""
         line = self.yards[name].wait_for_line("to add a host, run there: raftyard ")
-        return tuple(line.partition(": raftyard ")[2].split())
+        return tuple(shlex.split(line.partition(": raftyard ")[2]))
 
     def begin(self) -> None:
         """Start all three, which vote when this returns."""

@@ -106,7 +106,8 @@ def _compare_networks(sides: Sides, before: Specs, after: Specs) -> Iterator[Dan
         )
         yield Danger(kind="networks-replaced", service="", sentence=sentence)
     else:
-        yield from list_edited_networks(sides.stack, before, after)
+        # A service that the deployment leaves out may keep a network internal.
+        yield from list_edited_networks(sides.stack, before, {**sides.after, **after})
 
 
 def _list_new_domains(before: Specs, after: Specs) -> Iterator[Danger]:

@@ -11,6 +11,7 @@ from ...state.specs.credentials import HIDDEN, names_credential, places_in
 from ...state.specs.databases.files import is_database_server
 from ...state.specs.service import ServiceSpec
 from ...state.specs.texts import texts_of
+from ..words import some
 from .sides import Former, Sides
 
 Credentials = dict[tuple[str, ...], list[str]]
@@ -103,22 +104,24 @@ def list_default_credentials(sides: Sides) -> Iterator[Danger]:
         before, after = _list_credentials(old.spec), _list_credentials(sides.after[successor])
         for key, values in before.items():
             changed = [value for value in after.get(key, ()) if value not in values]
-            if variable := _find_default(changed, defaults):
-                sentence = f"{variable} is not set, so {_name_places([key])} of {successor} would get its default."
+            if variables := _find_defaults(changed, defaults):
+                unset = f"{some(variables, 'variable')} {'are' if len(variables) > 1 else 'is'} not set"
+                sentence = f"{unset}, so {_name_places([key])} of {successor} would get its default."
                 yield old.danger("default-credential", sentence)
 
 
-def _find_default(values: Sequence[str], defaults: Sequence[tuple[str, str]]) -> str:
-    """Name the variable whose default is in one of these credentials. Empty if there is none."""
-    for value in values:
-        unquoted = value.strip("'\"")
-        for variable, default in defaults:
-            # The default can be the credential, a URL that contains it, or a part of it such as in `admin:${PASSWORD}`.
-            if unquoted == default or any(unquoted == default[start:end] for start, end in places_in(default)):
-                return variable
-            if names_credential(variable) and default in re.split(r"[\s:=@/,;]", unquoted):
-                return variable
-    return ""
+def _find_defaults(values: Sequence[str], defaults: Sequence[tuple[str, str]]) -> list[str]:
+    """List the variables whose default is in one of these credentials. Several may have the same default."""
+    unquoted = [value.strip("'\"") for value in values]
+    found = [name for name, default in defaults if any(_has_default(value, name, default) for value in unquoted)]
+    return [*dict.fromkeys(found)]
+
+
+def _has_default(value: str, variable: str, default: str) -> bool:
+    # The default can be the credential, a URL that contains it, or a part of it such as in `admin:${PASSWORD}`.
+    if value == default or any(value == default[start:end] for start, end in places_in(default)):
+        return True
+    return names_credential(variable) and default in re.split(r"[\s:=@/,;]", value)
 
 
 def _list_credentials(spec: ServiceSpec) -> Credentials:

@@ -80,8 +80,8 @@ def find_conflict(name: str, spec: ServiceSpec, replicas: int) -> str:
         )
     if spec.placement.guarded and (why := why_needs_proxy(replace(spec, ports=(*list_guarded_ports(spec),)), replicas)):
         return (
-            f"{name} {why}, but Docker has to publish its ports, because firewall rules guard them. Behind Raftyard's "
-            f"proxy, {BEHIND_PROXY}; to accept that, add {RELEASE_PORTS} to the service"
+            f"{name} {why}, but Docker has to publish its ports, because rules in DOCKER-USER have guarded them. "
+            f"Behind Raftyard's proxy, {BEHIND_PROXY}; to accept that, add {RELEASE_PORTS} to the service"
         )
     if has_docker_networks(spec) and (why := _why_needs_other_hosts(spec)):
         return (

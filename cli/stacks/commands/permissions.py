@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 
 import click
-import msgspec
 
 from raftyard.actors.problems.words import counted
 from raftyard.actors.projects.server_host import ServerHost
@@ -55,11 +54,12 @@ def _grant(client: Client, name: str, is_agreed: bool) -> None:
     Lists the paths and privileges, and asks first. Run it on the host itself, as root or as the server's user.
     """
     from raftyard.actors.projects.needs import find_needs, missing_needs
-    from raftyard.actors.state.specs.service import ServiceSpec
+
+    from ...client.answered_specs import decode_spec
 
     host = _require_this_host(client)
     services = {service["name"]: service for service in client.ask("GET", f"stacks/{name}")["services"]}
-    specs = {service: msgspec.convert(shown["spec"], ServiceSpec) for service, shown in services.items()}
+    specs = {service: decode_spec(shown["spec"]) for service, shown in services.items()}
     missing = missing_needs(host, name, find_needs(host, name, specs, {}))
     if not missing:
         click.echo(f"stack {name} needs no further permissions on this host")

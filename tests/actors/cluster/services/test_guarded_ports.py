@@ -23,7 +23,7 @@ GUARD = "-A DOCKER-USER -i eth0 -p tcp -m tcp --dport 80 -j DROP"
 CLOSED = "-A INPUT -p tcp -m tcp --dport 8080 -j DROP"
 CLOSED_ON_ONE_INTERFACE = "-A INPUT -i eth0 -p tcp -m tcp --dport 8080 -j DROP"
 RELEASED = {"x-raftyard": {"direct_ports": False}}
-REFUSAL = "(?s)firewall rules guard them.*direct_ports: false"
+REFUSAL = "(?s)DOCKER-USER have guarded them.*direct_ports: false"
 
 
 def write_rules(*rules):
@@ -129,7 +129,7 @@ def test_no_other_request_scales_a_guarded_service(server):
         with pytest.raises(Conflict, match=REFUSAL):
             server.ask(request)
     call = server.ask(SubmitServiceCall(body={"container": {"name": "shop_web", "replicas": 2}}, wait_s=5))
-    assert "firewall rules guard them" in str(call)
+    assert "DOCKER-USER have guarded them" in str(call)
     assert server.ask(DescribeService(service="shop_web"))["replicas"] == 1
     assert server.patch(replicas=2, direct_ports=False) == ["proxy"]
 

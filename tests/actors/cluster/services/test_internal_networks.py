@@ -69,7 +69,9 @@ def test_a_service_that_was_left_out_does_not_open_the_network_again(server):
 
 def test_a_network_stays_internal_while_any_service_says_so(server):
     server.up(write_file(True))
+    assert "dangers" not in server.plan(write_file(False, left_out="db"))
     assert server.up(write_file(False, left_out="db")) == [("shop_web", True)]
+    assert [danger["kind"] for danger in server.plan(write_file(False))["dangers"]] == ["network-opened"]
     assert server.up(write_file(False)) == [("shop_db", False)]
 
 
@@ -78,5 +80,6 @@ def test_a_plan_warns_of_an_opened_network_and_says_why_a_site_stops_first(serve
     server.up(write_file(False, **site))
     closing = server.plan(write_file(True, **site))
     assert "dangers" not in closing and "the setting `internal` of its network default has changed" in str(closing)
+    assert "runs_once" not in str(closing)
     server.up(write_file(True, **site))
     assert [danger["kind"] for danger in server.plan(write_file(False, **site))["dangers"]] == ["network-opened"]
