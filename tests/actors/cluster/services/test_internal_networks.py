@@ -44,7 +44,7 @@ class Server(EngineYard):
         return self.created
 
     def plan(self, file):
-        return self.ask(DescribePlan(body={"stack": {"name": "shop", "document": file}}))
+        return self.ask(DescribePlan(body={"stack": {"name": "shop", "document": file, "profiles": []}}))
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def test_a_service_that_was_left_out_does_not_open_the_network_again(server):
 
 def test_a_network_stays_internal_while_any_service_says_so(server):
     server.up(write_file(True))
-    assert "dangers" not in server.plan(write_file(False, left_out="db"))
+    assert "network-opened" not in str(server.plan(write_file(False, left_out="db")))
     assert server.up(write_file(False, left_out="db")) == [("shop_web", True)]
     assert [danger["kind"] for danger in server.plan(write_file(False))["dangers"]] == ["network-opened"]
     assert server.up(write_file(False)) == [("shop_db", False)]
