@@ -34,7 +34,11 @@ def restic(repository: Path, *words: str) -> str:
     """Somebody else uses the repository."""
     variables = os.environ | {"RESTIC_PASSWORD": PASSWORD}
     command = [RESTIC, "--no-cache", "--repo", str(repository), *words]
-    return subprocess.run(command, env=variables, capture_output=True, text=True, check=True).stdout
+    try:
+        return subprocess.run(command, env=variables, capture_output=True, text=True, check=True).stdout
+    except subprocess.CalledProcessError as error:
+        error.add_note(error.stderr)
+        raise
 
 
 def start(runtime: Runtime, task: int, command: str, **more: Any) -> str:
