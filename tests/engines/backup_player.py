@@ -223,6 +223,7 @@ class BackupPlayer:
 
     def _forget_damaged_backups(self) -> None:
         """Follow the advice of the status, which removes the cause of its warning."""
+        self._promises.note_unconfirmed_backups()
         for repository, ids in self._check_backups().items():
             if ids:
                 restic(repository, "forget", *ids)

@@ -52,6 +52,17 @@ class BackupPromises:
     def note_backups(self, name: str, backups: list[dict]) -> None:
         self._reported[name] |= {backup["id"] for backup in backups} - self._deleted
 
+    def note_unconfirmed_backups(self) -> None:
+        """Include the backups of the cluster whose answer a killed server has not sent. A loss damages them, too."""
+        if not self._reported[CLUSTER]:
+            return
+        repository = self._shop.repository_of(CLUSTER)
+        listed = json.loads(restic(repository, "snapshots", "--no-lock", "--json", f"--host={CLUSTER}"))
+        unconfirmed = {snapshot["short_id"] for snapshot in listed} - self._reported[CLUSTER]
+        self._reported[CLUSTER] |= unconfirmed
+        if repository in self._before_loss:
+            self._before_loss[repository] |= unconfirmed
+
     def note_deletion(self, ids: list[str]) -> None:
         self._deleted.update(ids)
         self._reported = {name: reported - self._deleted for name, reported in self._reported.items()}
