@@ -169,7 +169,7 @@ class BackupPlayer:
         while moment != "at once" and not has_come():
             time.sleep(0.01)
             if time.monotonic() - asked_s > 1.5:
-                if self._is_quiet():
+                if self._is_quiet() or self._is_release_held():
                     return
                 asked_s = time.monotonic()
 
@@ -183,11 +183,14 @@ class BackupPlayer:
             is_quiet &= is_released and not backups["under_way"]
         return is_quiet
 
+    def _is_release_held(self) -> bool:
+        return any(problem["kind"] == "version-held" for problem in self._shop.list_problems())
+
     def _has_settled(self) -> bool:
         """Check whether things are quiet. A release that lacks its backup is repeated without one."""
         if self._is_quiet():
             return True
-        if any(problem["kind"] == "version-held" for problem in self._shop.list_problems()):
+        if self._is_release_held():
             print("the release does without its backup")
             self._shop.deploy(skips_backup=True)
         return False
