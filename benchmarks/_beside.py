@@ -11,7 +11,6 @@ import shutil
 import subprocess
 import sys
 import sysconfig
-import venv
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
@@ -76,7 +75,9 @@ def _install_commit(commit: str, clone: Path) -> None:
     subprocess.run(["git", "checkout", "--quiet", "--detach", commit], cwd=clone, check=True)
     (clone / "build").mkdir()
     (clone / "build/engines").symlink_to(ROOT / "build/engines")
-    venv.create(clone / ".venv", symlinks=True)
+    # The helper containers of 0.9.0 cannot run a Python that is reached through a link, as pyenv's can be.
+    python = Path(sys.executable).resolve()
+    subprocess.run([python, "-m", "venv", "--without-pip", clone / ".venv"], check=True)
     [packages] = clone.glob(".venv/lib/*/site-packages")
     folders = [*find_earlier_packages(clone), sysconfig.get_path("purelib")]
     (packages / "dependencies.pth").write_text("\n".join(map(str, folders)), encoding="utf-8")
