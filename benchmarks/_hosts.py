@@ -10,6 +10,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -110,7 +111,7 @@ class Host(Namespaces):
             (at / "daemon.json").write_text(json.dumps({"features": features}))
             words += ["--config-file", f"{at}/daemon.json"]
         self.start(words, "docker.log")
-        until(lambda: (at / "docker.sock").exists())
+        wait_for_engine(self._started[-1], at / "docker.sock", at / "docker.log")
         if image is not None:
             self.docker("load", "--input", str(image))
         self._client = docker.APIClient(self.engine_url, version="auto", timeout=120)
@@ -148,6 +149,18 @@ class Host(Namespaces):
         for container in self.folder.glob("docker/containers/*"):
             with suppress(FileNotFoundError):
                 Path("/sys/fs/cgroup/freezer", self._cgroup, container.name, "freezer.state").write_text("THAWED")
+
+
+def wait_for_engine(engine: subprocess.Popen[Any], address: Path, log: Path) -> None:
+    """Wait until it accepts connections. Its socket appears before that, and remains if the engine fails."""
+
+    def listens() -> bool:
+        if engine.poll() is not None:
+            raise RuntimeError(f"the engine has ended:\n{log.read_text()[-2000:]}")
+        with socket.socket(socket.AF_UNIX) as client:
+            return client.connect_ex(str(address)) == 0
+
+    until(listens)
 
 
 def share_processors(programs: int) -> None:

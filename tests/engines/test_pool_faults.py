@@ -19,7 +19,7 @@ from power_cuts import IS_POSSIBLE, is_attached, lose_unsynced_data
 from restic_case import repository_in, task
 from waiting import until
 
-from benchmarks._hosts import Namespaces
+from benchmarks._hosts import Namespaces, wait_for_engine
 from raftyard.actors.runtimes.containers.copies import container
 from raftyard.actors.runtimes.interface import EngineRefused
 
@@ -65,7 +65,7 @@ class SmallHost(PoolHost):
                 --cgroup-parent /{Path(os.environ["RAFTYARD_ENGINES"]).name} >{self._run}/log 2>&1
         """
         self._engine = subprocess.Popen(self._machine.inside("sh", "-ec", boot))
-        until((self._run / "socket").exists)
+        wait_for_engine(self._engine, self._run / "socket", self._run / "log")
         self.restart_server()
 
     def power_off(self) -> None:
