@@ -12,6 +12,8 @@ import logging
 import re
 import sys
 from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import contextmanager
 from http.client import HTTPException, HTTPMessage
 from importlib.util import find_spec
 from typing import IO, Any
@@ -27,6 +29,8 @@ MOST_TITLE = 250
 CHATS = ("hooks.slack.com", "discord.com", "discordapp.com", "ntfy.sh")
 """The hosts of chats that do not understand Raftyard's JSON."""
 INSTALL = "pip install 'raftyard[notify]' on all hosts"
+_REPEATING_REDIRECTS = (307, 308)
+"""After any other redirect, clients send a GET, whose success says nothing about the message."""
 _DISCORD = re.compile(r"^https://(?:(?:ptb|canary|www)\.)?discord(?:app)?\.com/api(?:/v\d+)?/webhooks/", re.IGNORECASE)
 _MENTION = re.compile(
     r"@(?=everyone|here)|(?<!\w)@|@(?!sha256:|[a-z][\w-]*\.\w)"  # All but digests of images, and email addresses.
@@ -80,7 +84,11 @@ def _with_apprise(order: dict[str, Any], *, is_web: bool) -> str:
     title = _fitted(_without_mentions(order["title"]), title_room)
     # Many services have the title in the text, with up to ten characters around it.
     text = _fitted(_without_mentions(f"{order['text']}\n\nRaftyard on {order['host']}"), room - _size(title) - 10)
-    if sender.notify(title=title, body=text, notify_type=kind, body_format="text"):
+    with _refusing_redirects() as redirects:
+        is_sent = sender.notify(title=title, body=text, notify_type=kind, body_format="text")
+    if redirects:
+        return _describe_status(redirects[0])
+    if is_sent:
         return ""
     return without_url(lines[-1], order["url"]) if lines else "it does not accept the message"
 
@@ -118,13 +126,47 @@ def _fitted(text: str, room: int) -> str:
     return shown
 
 
-class _NoRedirects(HTTPRedirectHandler):
-    """Refuses redirects, which would turn a POST into a GET and so lose the message."""
+@contextmanager
+def _refusing_redirects() -> Iterator[list[int]]:
+    """Keep apprise from following the redirects that lose a message, and collect their statuses. Its own setting would
+    refuse all redirects, so this changes the library with which it sends requests."""
+    import requests  # type: ignore[import-not-found, import-untyped, unused-ignore]
+
+    session: Any = requests.Session
+    find_target, refused = session.get_redirect_target, []
+
+    def find_safe_target(self: object, response: Any) -> object:
+        is_lookup = "/.well-known/" in response.url  # Matrix finds its server there, before it sends anything.
+        if response.is_redirect and response.status_code not in _REPEATING_REDIRECTS and not is_lookup:
+            refused.append(response.status_code)
+            return None
+        return find_target(self, response)
+
+    session.get_redirect_target = find_safe_target
+    try:
+        yield refused
+    finally:
+        session.get_redirect_target = find_target
+
+
+class _SafeRedirects(HTTPRedirectHandler):
+    """Only follows redirects that keep the message, and its encryption."""
 
     def redirect_request(
         self, req: Request, fp: IO[bytes], code: int, msg: str, headers: HTTPMessage, newurl: str
-    ) -> None:
-        return None
+    ) -> Request | None:
+        old, new = urlsplit(req.full_url), urlsplit(newurl)
+        if code not in _REPEATING_REDIRECTS or new.scheme not in (old.scheme, "https"):
+            return None
+        repeated = Request(newurl, req.data, req.headers)
+        if new.hostname != old.hostname:
+            repeated.remove_header("Authorization")
+        return repeated
+
+
+def _describe_status(status: int) -> str:
+    advice = "; use the URL to which it redirects" if 300 <= status < 400 else ""
+    return f"it answers with status {status}{advice}"
 
 
 def _post(url: str, order: dict[str, Any]) -> str:
@@ -144,13 +186,12 @@ def _request(url: str, body: bytes | None) -> str:
         headers["Authorization"] = f"Basic {b64encode(unquote(user).encode()).decode()}"
     try:
         request = Request(parts._replace(netloc=host).geturl(), body, headers)
-        with build_opener(_NoRedirects).open(request, timeout=TIMEOUT_S):
+        with build_opener(_SafeRedirects).open(request, timeout=TIMEOUT_S):
             return ""
     except HTTPError as error:
         if body is None and error.code in (405, 501):
             return _request(url, b"{}")
-        where = "; use the URL to which it redirects" if 300 <= error.code < 400 else ""
-        return f"it answers with status {error.code}{where}"
+        return _describe_status(error.code)
     except URLError as error:
         return f"it cannot be reached: {getattr(error.reason, 'strerror', None) or error.reason}"
     except TimeoutError:

@@ -43,6 +43,19 @@ class Web(BaseHTTPRequestHandler):
         """Prints nothing."""
 
 
+class Moved(Web):
+    """Redirects to the server's `location` with its `status`, and only keeps what arrives at /moved."""
+
+    def do_POST(self) -> None:
+        if self.path == "/moved":
+            super().do_POST()
+            return
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(self.server.status)
+        self.send_header("Location", self.server.location)
+        self.end_headers()
+
+
 class Mail(socketserver.StreamRequestHandler):
     """As much of SMTP as it takes to receive an email."""
 
@@ -173,3 +186,30 @@ def test_no_form_of_a_mention_arrives(requested: list[dict[str, Any]]) -> None:
 def test_discord_gets_messages_for_a_thread_and_for_its_test_builds(requested: list[dict[str, Any]]) -> None:
     assert deliver(order(f"{DISCORD.replace('//', '//ptb.')}?thread_id=42")) == ""
     assert (requested[0]["url"], requested[0]["params"]) == (DISCORD, {"thread_id": "42"})
+
+
+@pytest.mark.parametrize("status", [301, 302, 303, 307, 308])
+@pytest.mark.parametrize("url", ["http://127.0.0.1:{}/hook", "ntfy://127.0.0.1:{}/alarms", "gotify://127.0.0.1:{}/key"])
+def test_a_redirected_message_either_arrives_or_has_failed(url: str, status: int) -> None:
+    pytest.importorskip("apprise", reason="needs apprise: pip install -e '.[test-all]'")
+    with serving(Moved) as web:
+        web.status, web.location = status, "/moved"
+        problem = deliver(order(url.format(web.port), json='{"title": "web keeps crashing."}'))
+    if status in (307, 308):
+        assert (problem, [json.loads(body)["title"] for body in web.got]) == ("", ["web keeps crashing."])
+    else:
+        assert (problem, web.got) == (f"it answers with status {status}; use the URL to which it redirects", [])
+
+
+@pytest.mark.parametrize(("host", "is_authorized"), [("127.0.0.1", True), ("localhost", False)])
+def test_the_password_of_a_webhook_only_follows_a_redirect_on_its_own_host(host: str, is_authorized: bool) -> None:
+    with serving(Moved) as web:
+        web.status, web.location = 308, f"http://{host}:{web.port}/moved"
+        assert deliver(order(f"http://me:{SECRET}@127.0.0.1:{web.port}/hook")) == ""
+    assert [bool(header) for header in web.authorized] == [is_authorized]
+
+
+def test_a_circle_of_redirects_fails() -> None:
+    with serving(Moved) as web:
+        web.status, web.location = 307, "/hook"
+        assert "status 307" in deliver(order(f"http://127.0.0.1:{web.port}/hook"))
