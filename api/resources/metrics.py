@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Literal
 
@@ -124,15 +125,14 @@ class _Collector:
         yield _gauge("copy_age_seconds", "The age of the data in a copy of a stack's volumes.", (*STACK, "node"), ages)
 
     def _replicas(self) -> Iterator[core.Metric]:
+        replicas = [
+            ((cluster["id"], replica["service"], str(replica["slot"])), replica)
+            for cluster in self._host.clusters
+            for replica in cluster["replicas"]
+        ]
         for name, (text, metric, factor) in OF_REPLICAS.items():
-            used: dict[tuple[str, str, str], float] = {}
-            for cluster in self._host.clusters:
-                for replica in cluster["replicas"]:
-                    if (amount := replica[metric]) is not None:
-                        # While a replica is replaced, there can be two.
-                        labels = cluster["id"], replica["service"], str(replica["slot"])
-                        used[labels] = used.get(labels, 0.0) + amount * factor
-            yield _gauge(f"replica_{name}", text, REPLICA, list(used.items()))
+            used = [(labels, amount * factor) for labels, one in replicas if (amount := one[metric]) is not None]
+            yield _gauge(f"replica_{name}", text, REPLICA, _add_up(used))
 
     def _ports(self) -> Iterator[core.Metric]:
         ports = [
@@ -141,16 +141,19 @@ class _Collector:
             for port in cluster["ports"]
         ]
         for (name, text), field in zip(OF_PORTS.items(), ("connections", "unserved", "received", "sent"), strict=True):
-            yield _counter(f"port_{name}", text, PORT, [(labels, port[field]) for labels, port in ports])
+            yield _counter(f"port_{name}", text, PORT, _add_up([(labels, port[field]) for labels, port in ports]))
         answers = [((*labels, code), many) for labels, port in ports for code, many in port["answers"].items()]
-        yield _counter("port_responses", "HTTP responses, by status class.", (*PORT, "code"), answers)
+        yield _counter("port_responses", "HTTP responses, by status class.", (*PORT, "code"), _add_up(answers))
         took = core.HistogramMetricFamily(
             "raftyard_port_response_seconds",
             "Time from an HTTP request to the start of its response.",
             labels=PORT,
         )
+        buckets: defaultdict[Sequence[str], Counter[str]] = defaultdict(Counter)
         for labels, port in ports:
-            took.add_metric(labels, list(port["took"].items()), port["took_s"])
+            buckets[labels].update(port["took"])
+        for shared_labels, took_s in _add_up([(labels, port["took_s"]) for labels, port in ports]):
+            took.add_metric(shared_labels, list(buckets[shared_labels].items()), took_s)
         yield took
 
     def _raft(self) -> Iterator[core.Metric]:
@@ -163,6 +166,15 @@ class _Collector:
             yield _gauge(f"raft_{name}", text, NODE, [(labels, member[name]) for labels, member in members])
         roles = [((*labels, role), member["role"] == role) for labels, member in members for role in ROLES]
         yield _gauge("raft_role", "1 for the current role of the node.", (*NODE, "role"), roles)
+
+
+def _add_up(samples: Samples) -> Samples:
+    """Add up the samples with equal labels, which Prometheus forbids. A port can be published on several addresses, and
+    a slot has two replicas while one replaces the other."""
+    totals: defaultdict[Sequence[str], float] = defaultdict(float)
+    for labels, value in samples:
+        totals[labels] += value
+    return totals.items()
 
 
 def _gauge(name: str, text: str, labels: Sequence[str], samples: Samples) -> core.Metric:

@@ -200,3 +200,25 @@ def test_ports_show_their_connections_and_how_long_responses_took() -> None:
     within = {s: found[f"port_response_seconds_bucket cluster=0 le={s} port=8080 service=web"] for s in WITHIN}
     assert within == {"0.005": 1, "0.025": 1, "0.1": 2, "10.0": 2, "+Inf": 3}
     assert found[f"port_response_seconds_sum {labels.format('')}"] == pytest.approx(20.103)
+
+
+def test_a_port_on_two_addresses_has_each_series_once_with_the_clients_of_both() -> None:
+    from raftyard.api.resources.metrics import text_of
+
+    ports = []
+    for connections, took_s in ((2, 0.003), (5, 0.1)):
+        traffic = Traffic()
+        traffic.connections = connections
+        traffic.answered(bytearray(b"HTTP/1.1 200 OK"), took_s)
+        ports.append({"service": "web", "port": 8080} | traffic.view())
+    cluster = {"id": "0", "members": [], "counts": None, "databases": {}, "replicas": [], "ports": ports, "exits": {}}
+
+    text = text_of(HostMetrics([cluster | {"pools": {}}], None)).decode()
+
+    series = [line.rpartition(" ")[0] for line in text.splitlines() if not line.startswith("#")]
+    assert len(series) == len(set(series))
+    found, labels = read(text), "cluster=0 {}port=8080 service=web"
+    assert found[f"port_connections_total {labels.format('')}"] == 7
+    assert found[f"port_responses_total {labels.format('code=2xx ')}"] == 2
+    assert [found[f"port_response_seconds_bucket {labels.format(f'le={s} ')}"] for s in ("0.005", "+Inf")] == [1, 2]
+    assert found[f"port_response_seconds_sum {labels.format('')}"] == pytest.approx(0.103)

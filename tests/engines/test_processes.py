@@ -97,6 +97,14 @@ def test_every_replica_has_its_own_port_for_a_published_one(processes: ProcessRu
     assert told[0] != told[1]
 
 
+def test_a_target_that_is_published_twice_has_one_port(processes: ProcessRuntime):
+    pairs = ((8080, 80), (8443, 443), (8081, 80))
+    ports = tuple(HostPort(published=published, target=target, mode="ingress") for published, target in pairs)
+    id = processes.create(wanted(1, "sh", "-c", "echo $PORT $PORT_80 $PORT_443", ports=ports))
+    (_, http), (_, https) = seen(processes, id).ports
+    assert output(processes, id) == [f"{http} {http} {https}"]
+
+
 def test_only_the_end_of_much_output_is_stored_and_none_of_that_is_lost(processes: ProcessRuntime, tmp_path: Path):
     loud = "import os; [os.write(1, b'%07d\\n' % i) for i in range(400_000)]"
     logging = Logging(max_size_mib=1, max_files=2)

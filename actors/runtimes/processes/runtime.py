@@ -320,14 +320,16 @@ class ProcessRuntime:
         return id
 
     def _ports_for(self, spec: ServiceSpec) -> tuple[tuple[int, int], ...]:
-        """Choose a port of this machine for each published port. With mode `host`, it is the published port itself."""
+        """Choose a port of this machine for each target, however often it is published. With mode `host`, it is the
+        published port itself."""
         taken = {port for replica in tuple(self._replicas.values()) for _, port in replica.ports}
-        found: list[tuple[int, int]] = []
-        for port in spec.ports:
-            mine = port.published if port.mode == "host" else _free_port(taken)
-            taken.add(mine)
-            found.append((port.target or port.published, mine))
-        return tuple(found)
+        fixed = {port.target or port.published: port.published for port in spec.ports if port.mode == "host"}
+        taken.update(fixed.values())
+        chosen: dict[int, int] = {}
+        for target in dict.fromkeys([port.target or port.published for port in spec.ports]):
+            chosen[target] = fixed[target] if target in fixed else _free_port(taken)
+            taken.add(chosen[target])
+        return tuple(chosen.items())
 
     def start(self, id: str) -> None:
         folder = self._folder / id
