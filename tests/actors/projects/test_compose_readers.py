@@ -175,6 +175,7 @@ WEB = "services: {web: {image: web}}\n"
 ALIASES = "x-0: &a0 [x, x]\n" + "".join(f"x-{n}: &a{n} [*a{n - 1}, *a{n - 1}]\n" for n in range(1, 30))
 DEEP_ALIASES = f"x-a: &a {'[' * 60}{']' * 60}\nx-b: {'[' * 60}*a{']' * 60}\n"
 VARIABLES = "V0=xx\n" + "".join(f"V{n}=$V{n - 1}$V{n - 1}\n" for n in range(1, 40))
+WITH_KEY = "services: {web: {image: web, %s}}"
 EXTENDS = "x-base: &base {extends: {file: %s, service: web}}\nservices: {web: {<<: *base}}"
 
 
@@ -193,6 +194,13 @@ EXTENDS = "x-base: &base {extends: {file: %s, service: web}}\nservices: {web: {<
         ({"compose.yaml": "include: [{path: [$F]}]", ".env": "F=a.yaml", "a.yaml": ALIASES}, r"a\.yaml:.*aliases"),
         ({"compose.yaml": "include: [a/a.yaml]", "a/a.yaml": WEB, "a/.env": VARIABLES}, "variables expand"),
         ({"compose.yaml": EXTENDS % "a/a.yaml", "a/a.yaml": EXTENDS % "b.yaml", "a/b.yaml": ALIASES}, r"b\.yaml"),
+        ({"compose.yaml": WITH_KEY % "env_file: a.env", "a.env": VARIABLES}, r"a\.env: V\d+: variables expand"),
+        ({"compose.yaml": WITH_KEY % "label_file: [a.env]", "a.env": VARIABLES}, "variables expand"),
+        ({"compose.yaml": WITH_KEY % "env_file: [{path: no, required: false}, {path: a}]", "a": VARIABLES}, "expand"),
+        ({"compose.yaml": WITH_KEY % "env_file: a, environment: [V0=x]", "a": VARIABLES[6:]}, "variables expand"),
+        ({"compose.yaml": WITH_KEY % "env_file: a", "a": f"A={'${B:-' * 30}{'}' * 30}"}, "nested more than 20"),
+        ({"compose.yaml": EXTENDS % "a/a.yaml", "a/a.yaml": WITH_KEY % "env_file: b", "a/b": VARIABLES}, "expand"),
+        ({"compose.yaml": WITH_KEY % "env_file: [{path: a, format: raw}]", "a": VARIABLES}, "cannot be started"),
         ({"compose.yaml": "include: [compose.yaml, missing.yaml]"}, "Docker Compose cannot be started"),
     ],
 )
