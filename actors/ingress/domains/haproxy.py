@@ -33,13 +33,14 @@ from ...portable.machine import process_exists, user_id
 from ...runtimes.process_table import find_children
 from ...runtimes.supervision import ControlSocket, Unresponsive, end_process
 from ...runtimes.updated_code import UpdateWatch
+from ...state.specs.domains import wildcard_of
 from ...storage.durable_files import UNFINISHED, replace_file
 from ..daemon import DaemonFolder, detach, spawn, wait_until_ready
 from ..requests.haproxy_log import FOLDER as REQUESTS, LogWriter
-from .haproxy_config import CERTIFICATES, WebAddresses, config_of, control_of
+from .haproxy_config import CERTIFICATES, PREFERS_HTTP2, WebAddresses, config_of, control_of
 from .haproxy_forwarding import RELAY_DESCRIPTOR, RELAY_FOLDER
 from .haproxy_readiness import READINESS, decode_readiness, encode_readiness
-from .haproxy_routes import ROUTES, map_of, routes_in
+from .haproxy_routes import ROUTES, list_grpc_domains, map_of, routes_in
 from .readiness import Readiness
 from .taken_ports import closed_addresses
 from .web_server import Route, WebServerAway, WebServerBroken
@@ -91,6 +92,8 @@ class HAProxy:
         self._updates = UpdateWatch("HAProxy")
         self._map: str | None = None
         """The routes that the process was given last. The file lacks them while the disk takes no writes."""
+        self._grpc_domains: frozenset[str] = frozenset()
+        """The domains that need HTTP/2. They only change with the configuration, so no running process is told."""
         self._readiness = decode_readiness(self._read(READINESS))
         self.report_fault: Callable[[str], None] = lambda fault: None
 
@@ -105,6 +108,7 @@ class HAProxy:
         with suppress(OSError):  # Routes can change without a disk.
             self._finish_interrupted_start()
         config = config_of(self._addresses, routes, is_root=user_id() == 0)
+        self._grpc_domains = list_grpc_domains(routes)
         self._pid = self.pid()
         if self._pid and self._read_config() == config and not self._report_closed_addresses():
             try:
@@ -226,7 +230,7 @@ class HAProxy:
         if is_new:
             self._unload(file)  # It is left over if an earlier run of this program ended here.
             self._ask(f"new ssl cert {file}")
-            steps.append((f"add ssl crt-list {CERTIFICATES} <<\n{_line_of(domain)}\n", "Success"))
+            steps.append((f"add ssl crt-list {CERTIFICATES} <<\n{self._line_of(domain)}\n", "Success"))
         for command, expected in steps:
             answer = self._ask(command)
             if expected in answer:
@@ -404,7 +408,14 @@ class HAProxy:
             replace_file(self._folder / name, text.encode())
 
     def _write_list(self, domains: Iterable[str]) -> None:
-        self._write(CERTIFICATES, "".join(f"{_line_of(domain)}\n" for domain in domains))
+        self._write(CERTIFICATES, "".join(f"{self._line_of(domain)}\n" for domain in domains))
+
+    def _line_of(self, domain: str) -> str:
+        """Return a domain's line in the list of certificates. It names the domain, or HAProxy would use the certificate
+        for all of its names, even if some have their own."""
+        if self._grpc_domains.isdisjoint((domain, wildcard_of(domain))):
+            return f"{_file_of(domain)} {domain}"
+        return f"{_file_of(domain)} [{PREFERS_HTTP2}] {domain}"
 
     def _delete_other_certificates(self, domains: Iterable[str]) -> None:
         needed = {_file_of(domain) for domain in domains}
@@ -417,12 +428,6 @@ def _file_of(domain: str) -> str:
     """Return the name of a domain's certificate file. It is shortened, because a domain can exceed the limit for file
     names."""
     return f"{domain[:100].replace('*', '_')}-{sha256(domain.encode()).hexdigest()[:12]}.pem"
-
-
-def _line_of(domain: str) -> str:
-    """Return a domain's line in the list of certificates. It names the domain, or HAProxy would use the certificate for
-    all of its names, even if some have their own."""
-    return f"{_file_of(domain)} {domain}"
 
 
 def _alerts(log: str) -> list[str]:

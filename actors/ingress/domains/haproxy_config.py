@@ -17,6 +17,7 @@ from .haproxy_routes import ROUTES, backend_of, may_serve_grpc
 from .web_server import Route
 
 CERTIFICATES = "certificates"
+PREFERS_HTTP2 = "alpn h2,http/1.1"
 PROOF, PROOF_ELSEWHERE = "_acme", "_issuer"
 """Placeholders for the domain in the routes of ACME proofs. The first routes to this host, and the second to the host
 that obtains certificates. Because there are two names, hosts that disagree about who obtains certificates cannot
@@ -61,11 +62,22 @@ def config_of(addresses: WebAddresses, routes: Sequence[Route], *, is_root: bool
         reserved_bytes=_RESERVED_BYTES + header_bytes,
         scripts=scripts_of(routes),
         http="\n".join(_bind(host, addresses.http_port) for host in addresses.hosts),
-        https="\n".join(f"{_bind(host, addresses.https_port)} {_TLS}" for host in addresses.hosts),
+        https="\n".join(_bind_https(addresses)),
         rules="\n".join(f"  {rule}" for rule in rules),
         backends=BACKEND + backends_of(routes, visitor),
     )
     return text.replace("CONTROL", f"control-{sha256(text.encode()).hexdigest()[:12]}", 1)
+
+
+def _bind_https(addresses: WebAddresses) -> Iterator[str]:
+    """Yield the lines that listen for HTTPS. If a replica breaks off an answer of unknown length, HAProxy 2.6 ends its
+    HTTP/2 stream as if it were complete. So before version 3.0, only clients that lack HTTP/1.1 get HTTP/2."""
+    binds = [f"{_bind(host, addresses.https_port)} {_TLS}" for host in addresses.hosts]
+    yield ".if version_atleast(3.0)"
+    yield from (f"{bind} {PREFERS_HTTP2}" for bind in binds)
+    yield ".else"
+    yield from (f"{bind} alpn http/1.1,h2" for bind in binds)
+    yield ".endif"
 
 
 def _bind(host: str, port: int) -> str:
@@ -163,7 +175,7 @@ def _to_https(port: int, condition: str, routes: Sequence[Route]) -> Iterator[st
 _DROP_FORWARDED = "http-request del-header x-forwarded -m beg"
 _DROP_OTHERS = [f"http-request del-header {name}" for name in ("x_forwarded -m beg", "x_real_ip", "forwarded")]
 # HAProxy reads the certificates of domains from the list. Without one, a connection ends before it is encrypted.
-_TLS = f"ssl crt-list {CERTIFICATES} strict-sni alpn h2,http/1.1"
+_TLS = f"ssl crt-list {CERTIFICATES} strict-sni"
 # A buffer holds 32 KiB of headers and what is added. Larger ones cost time, because each is copied for retries. The
 # window is how much a visitor can upload with HTTP/2 in one round trip. Without a default backend, a route whose
 # backend this process lacks is not served. HAProxy's own HTTP client is not used, and would load all authorities.

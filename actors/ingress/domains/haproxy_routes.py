@@ -42,6 +42,11 @@ def may_serve_grpc(route: Route) -> bool:
     return route.settings is not None and route.settings.protocol != "http" and not route.settings.redirect
 
 
+def list_grpc_domains(routes: Iterable[Route]) -> frozenset[str]:
+    """List the domains that have a route with `protocol: grpc`."""
+    return frozenset(route.domain for route in routes if route.settings and route.settings.protocol == "grpc")
+
+
 def is_plain(route: Route) -> bool:
     return route.settings is None and not route.is_strict
 

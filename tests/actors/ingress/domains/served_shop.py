@@ -34,6 +34,10 @@ needs_haproxy = pytest.mark.skipif(
 )
 ANY = ssl.create_default_context()
 ANY.check_hostname, ANY.verify_mode = False, ssl.CERT_NONE
+GRPC_ROUTE = Route(
+    domain="grpc.test", path="", host="127.0.0.1", port=0, settings=Domain(name="grpc.test", protocol="grpc")
+)
+"""Every HAProxy prefers HTTP/2 for this name. Requests over such a connection can be for any domain."""
 
 
 def haproxy_version() -> tuple[int, int]:
@@ -51,7 +55,7 @@ class Received(NamedTuple):
 
 class Handler(BaseHTTPRequestHandler):
     """/die hangs up after the request, /reset in the middle of it, and /half in the middle of the answer, once
-    `breaks_off` is released. /500 is answered with that status."""
+    `breaks_off` is released. So does /export, whose answer has no length. /500 is answered with that status."""
 
     protocol_version = "HTTP/1.1"
     server: Any
@@ -68,11 +72,14 @@ class Handler(BaseHTTPRequestHandler):
             self.close_connection = True
             return
         self.send_response(int(self.path[1:]) if self.path[1:].isdecimal() else 200)
-        self.close_connection = self.path == "/half"
-        self.send_header("Content-Length", "4" if self.close_connection else "2")
+        self.close_connection = self.path in ("/half", "/export")
+        if self.path == "/export":
+            self.send_header("Transfer-Encoding", "chunked")
+        else:
+            self.send_header("Content-Length", "4" if self.close_connection else "2")
         self.end_headers()
-        self.wfile.write(b"ok")
-        if self.path == "/half":
+        self.wfile.write(b"2\r\nok\r\n" if self.path == "/export" else b"ok")
+        if self.close_connection:
             self.breaks_off.acquire(timeout=30)
 
     do_POST = do_PROPFIND = do_GET
@@ -91,7 +98,8 @@ class Shop:
         self.https_port = self.http_port + 1
         self.addresses = WebAddresses(http_port=self.http_port, https_port=self.https_port, **addresses)
         self.haproxy, self.proxy = HAProxy(folder, self.addresses), ProxyProcess(None)
-        self.certificates = {"plain.test": issue(new_authority(time.time()), "plain.test", time.time())}
+        authority = new_authority(time.time())
+        self.certificates = {name: issue(authority, name, time.time()) for name in ("plain.test", "grpc.test")}
         self._replicas: list[ThreadingHTTPServer] = []
         self.routes: tuple[Route, ...] = ()
         self.port = 0
@@ -109,6 +117,7 @@ class Shop:
             self._route("office.test", self.port, allow=("192.0.2.7",)),
             self._route("https.test", tls_port, protocol="https"),
             self._route("sticky-https.test", tls_port, protocol="https", sticky=True),
+            GRPC_ROUTE,
         )
         self.haproxy.serve(self.routes, self.certificates)
 
@@ -137,10 +146,15 @@ class Shop:
 
     def curl(self, domain: str, *paths: str, options: str = "") -> list[int]:
         """Request these paths over one connection, and return their statuses."""
-        command = ["curl", "-sk", "--noproxy", "*", "-m", "30", "-w", "%{stderr}%{http_code} ", "-H", f"Host: {domain}"]
-        command += ["--resolve", f"plain.test:{self.https_port}:127.0.0.1", *options.split()]
-        command += [f"https://plain.test:{self.https_port}{path}" for path in paths]
+        command = self.curl_command(GRPC_ROUTE.domain if "--http2" in options else "plain.test", domain, *paths)
+        command += ["-w", "%{stderr}%{http_code} ", *options.split()]
         return [int(status) for status in subprocess.run(command, capture_output=True, check=False).stderr.split()]
+
+    def curl_command(self, name: str, domain: str, *paths: str) -> list[str]:
+        """Return the command that connects to `name`, and requests these paths of `domain`."""
+        command = ["curl", "-sk", "--noproxy", "*", "-m", "30", "-H", f"Host: {domain}"]
+        command += ["--resolve", f"{name}:{self.https_port}:127.0.0.1"]
+        return command + [f"https://{name}:{self.https_port}{path}" for path in paths]
 
     def connect(self) -> ssl.SSLSocket:
         plain = socket.create_connection(("127.0.0.1", self.https_port), 20)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from served_shop import Shop, needs_haproxy, served_shop
+from served_shop import GRPC_ROUTE, Shop, needs_haproxy, served_shop
 
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.web_server import WebServerAway
@@ -120,7 +120,7 @@ def test_a_port_with_an_ipv6_address_gives_502_as_well(tmp_path: Path) -> None:
     except OSError:
         pytest.skip("this machine has no IPv6")
     with served_shop(tmp_path) as shop:
-        shop.haproxy.serve((msgspec.structs.replace(shop.routes[0], host="::1"),), shop.certificates)
+        shop.haproxy.serve((msgspec.structs.replace(shop.routes[0], host="::1"), GRPC_ROUTE), shop.certificates)
         assert shop.curl("plain.test", "/", "/die", options="--http2 -d cart=7") == [200, 502]
         assert shop.curl("plain.test", "/", "/die?get", options="--http2") == [200, 502]
         assert (shop.count("/die"), shop.count("/die?get")) == (1, 2)

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 from replica import Replica, published
-from served_shop import Shop, needs_haproxy
+from served_shop import GRPC_ROUTE, Shop, needs_haproxy
 
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.web_server import Route
@@ -127,6 +127,7 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
             numbers = {port.service: port.number for port in shop.proxy.serve(ports, True).ports}
             numbers |= {"": 0, "closed": closed.getsockname()[1]}
             shop.routes = tuple([route(name, numbers[service], more) for name, (service, more) in ROUTES.items()])
+            shop.routes += (GRPC_ROUTE,)
             shop.haproxy.serve(shop.routes, shop.certificates)
             yield shop
         finally:
