@@ -145,7 +145,7 @@ class CheckFailed(Cause, frozen=True, kw_only=True):
 
 class BrokenCheck(Cause, frozen=True):
     problem: Cause
-    sentence = "its health check does not work, and is ignored: {problem}"
+    sentence = "its health check does not work: {problem}"
 
 
 class StartOverdue(Cause, frozen=True):

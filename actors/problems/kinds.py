@@ -1009,7 +1009,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "broken-check": Kind(
         severity="warning",
-        sentence="The health check of {service} does not work, and is ignored.",
+        sentence="The health check of {service} does not work.",
         reason="{problem} Correct the check, or install what it needs in the image.",
         command=INSPECT,
     ),

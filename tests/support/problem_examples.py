@@ -342,7 +342,7 @@ EXAMPLES = {
         service(running=1, notice=SecondDatabase(service="web", volume="data"))
     ),
     "The database web has shut down.": service(has_database_ended=True),
-    "The health check of web does not work, and is ignored.": service(
+    "The health check of web does not work.": service(
         running=3, notice=BrokenCheck(CheckFailed(code=127, output="sh: curl: not found"))
     ),
     "web has exited with code 1.": service(replicas=1, given_up=1, runs_once=True, exit=EXIT),

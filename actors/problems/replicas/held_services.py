@@ -22,6 +22,11 @@ _WORDS: dict[HaltKind, tuple[str, str, str]] = {
     "scaled-to-zero": ("has no replicas", "Scale it up, or remove it from depends_on.", "raftyard scale {}=1"),
     "missing": ("does not exist", "Create it, or remove it from depends_on.", "raftyard service list"),
     "endless": ("never completes", "Give it the restart condition on-failure.", "raftyard service inspect {}"),
+    "broken-check": (
+        "has a health check that cannot run",
+        "Correct the check, or use the condition service_started.",
+        "raftyard service inspect {}",
+    ),
     "no-backup": ("has failed", "Deploy again to retry it, or add --no-backup to do without.", "raftyard volume list"),
 }
 """For each kind: the state of the service, the advice, and the command that helps."""

@@ -4,7 +4,8 @@ A replica is starting until its first check passes, and unhealthy after `retries
 `start_period_s` and before the end of the first `interval_s` do not count. Until then, checks are frequent, so that
 replicas are used soon after they are ready.
 
-A check whose program is missing says nothing about the replica, which is therefore used as if it had no check.
+A check whose program is missing says nothing about the replica, which is therefore used as if it had no check, and is
+never restarted for it. But it has not passed either, so what depends on its health waits (`state/admission/needs.py`).
 """
 
 from __future__ import annotations
@@ -34,6 +35,10 @@ class _Checked(msgspec.Struct, kw_only=True):
     failures: int = 0
     problem: str = ""
     has_passed: bool = False
+    defect: str = ""
+    """Why the check itself has not worked. Only a passed check clears it."""
+    broken_runs: int = 0
+    """How many attempts with a defect count as retries."""
 
 
 class HealthChecks:
@@ -78,20 +83,21 @@ class HealthChecks:
 
     def answered(self, id: str, problem: str | None, now_ns: int) -> bool:
         """Record the result of a check. `problem` is empty if it passed, and None if it could not run. Returns
-        whether the health of the replica has changed."""
+        whether that changes what is reported about the replica."""
         checked = self._checked.get(id)
         if checked is None:
             return False
         before, check = checked.is_healthy, checked.check
-        is_early = before is None and now_ns - checked.started_ns < NS_PER_S * max(
-            check.start_period_s, check.interval_s
-        )
+        reported = before, checked.defect, self.retry_s(id)
+        is_starting = not checked.has_passed and before is not False
+        is_early = is_starting and now_ns - checked.started_ns < NS_PER_S * max(check.start_period_s, check.interval_s)
         if problem == "":
             checked.is_healthy, checked.failures, checked.problem, checked.has_passed = True, 0, "", True
+            checked.defect, checked.broken_runs = "", 0
         elif problem is not None and is_broken(problem):
             checked.is_healthy, checked.failures = True, 0
-            if checked.problem != problem:
-                checked.problem, before = problem, None
+            checked.problem = checked.defect = problem
+            checked.broken_runs += not is_early
         elif problem is not None:
             checked.problem = problem
             checked.failures += not is_early
@@ -99,7 +105,7 @@ class HealthChecks:
                 checked.is_healthy = False
         checked.due_ns = now_ns + round(self._pause_s(id, checked, is_early=is_early, was=before) * NS_PER_S)
         heappush(self._queue, (checked.due_ns, id))
-        return checked.is_healthy is not before
+        return (checked.is_healthy, checked.defect, self.retry_s(id)) != reported
 
     @staticmethod
     def _pause_s(id: str, checked: _Checked, *, is_early: bool, was: bool | None) -> float:
@@ -125,6 +131,18 @@ class HealthChecks:
     def is_broken(self, id: str) -> bool:
         """Return whether the check itself does not work."""
         return is_broken(self.problem(id))
+
+    def defect(self, id: str) -> str:
+        """Return why the check has not worked, unless it has passed since. Otherwise, the result is empty."""
+        checked = self._checked.get(id)
+        return "" if checked is None else checked.defect
+
+    def retry_s(self, id: str) -> float:
+        """Return the interval of a check with a defect, or 0 once it has used up its retries. Until then, the replica
+        may still be installing what the check needs."""
+        checked = self._checked[id]
+        has_retries = bool(checked.defect) and checked.broken_runs < max(checked.check.retries, 1)
+        return checked.check.interval_s if has_retries else 0.0
 
     def started_for_s(self, id: str, now_ns: int) -> float | None:
         """Return for how long the replica has been starting. None if a check has passed."""

@@ -138,8 +138,9 @@ class AgentReports:
             yield _notice(task, StartOverdue(tracked.overdue))
         elif current.state == "running" and tracked.late_port:
             yield _notice(task, WaitsForPort(tracked.late_port))
-        elif current.state == "running" and self._checks.is_broken(current.id):
-            yield _notice(task, BrokenCheck(Quote(self._checks.problem(current.id))))
+        # No other notice may hide this one, because versions wait for it to end.
+        if current is not None and current.state == "running" and (defect := self._checks.defect(current.id)):
+            yield _notice(task, BrokenCheck(Quote(defect)), self._checks.retry_s(current.id))
 
 
 def _notice(task: int, cause: Cause, retry_s: float = 0.0) -> Notice:

@@ -8,15 +8,19 @@ from ..services.dependencies import never_completes
 from ..services.running_jobs import select_runs
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
+from ..tables.notices import list_broken_checks
 from ..tables.services import Service, has_failed
 from .waits import BACKUPS
 
-HaltKind = Literal["failed", "paused", "rolled-back", "stopped", "scaled-to-zero", "missing", "endless", "no-backup"]
+HaltKind = Literal[
+    "failed", "paused", "rolled-back", "stopped", "scaled-to-zero", "missing", "endless", "broken-check", "no-backup"
+]
 
 
 class Halt(NamedTuple):
     """A service that keeps others waiting, and why. endless: it has to complete, but always restarts.
-    no-backup: the backup before its release has failed, which `service` then describes."""
+    broken-check: it has to be healthy, but its check cannot run. no-backup: the backup before its release has failed,
+    which `service` then describes."""
 
     service: str
     kind: HaltKind
@@ -47,6 +51,8 @@ def _classify(tables: ClusterTables, service: Service, condition: str) -> HaltKi
         return "scaled-to-zero"
     if condition == "completed" and never_completes(service):
         return "endless"
+    if condition == "healthy" and any(not notice.retry_s for notice in list_broken_checks(service, tables)):
+        return "broken-check"
     if service.update is not None and service.update.is_paused:
         return "failed" if service.update.failures else "paused"
     is_crashing = restarts.has_failures(service.restarts) and not tables.running.get(service.number)

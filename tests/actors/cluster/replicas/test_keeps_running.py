@@ -199,19 +199,18 @@ def test_a_slow_application_gets_more_time_with_each_attempt() -> None:
         "the check ended with 1: /bin/sh: 1: curl: not found",
     ],
 )
-def test_a_check_that_does_not_work_is_reported_and_ignored(problem: str) -> None:
+def test_a_check_that_does_not_work_is_reported_and_restarts_nothing(problem: str) -> None:
     with EngineYard() as yard:
         yard.engine._test = lambda replica: problem  # type: ignore[method-assign]
         web = {"image": "web", "healthcheck": {"test": ["CMD", "curl", "localhost"], "interval": "2s"}}
-        healthy = {"web": {"condition": "service_healthy"}}
-        body = {"services": {"web": web, "app": {"image": "app", "depends_on": healthy}}}
+        body = {"services": {"web": web, "app": {"image": "app", "depends_on": ["web"]}}}
         yard.ask(ChangeStack(stack="shop", body=body))
         yard.until_running(2)
         before = yard.running_ids()
         yard.run(300)
         assert yard.running_ids() == before
         assert shown(yard, "shop_web")["running"] == 1
-        assert shown(yard, "shop_web")["reason"] == f"its health check does not work, and is ignored: {problem}"
+        assert shown(yard, "shop_web")["reason"] == f"its health check does not work: {problem}"
 
 
 def test_service_started_does_not_wait_for_health() -> None:
