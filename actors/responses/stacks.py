@@ -31,6 +31,8 @@ class StackDetail(StackSummary):
     """The number of its newest release."""
     release_index: NotRequired[int]
     """The `log_index` of the change that has made that release."""
+    directory: NotRequired[str]
+    """The directory of the project from which it was last deployed, if that is known."""
     rolled_back_in: NotRequired[int]
     """If that release deploys a Git commit that was rolled back: the number of the rollback."""
     uncertain_jobs: NotRequired[list[str]]

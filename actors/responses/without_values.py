@@ -25,6 +25,7 @@ def stack_without_values(stack: StackDetail) -> StackDetail:
     """Hide the values in the services of a stack."""
     shown = stack | {"services": [service_without_values(service) for service in stack["services"]]}
     shown.pop("shown_notes", None)  # These digests would confirm a guess of a note, or of a mounted file.
+    shown.pop("directory", None)
     return shown
 
 

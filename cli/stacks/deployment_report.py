@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from raftyard.actors.errors import command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.api.calling.polling import poll
@@ -133,15 +132,9 @@ def _echo_services(deployed: StackDetail) -> None:
 # -- warnings
 
 
-def warn_of_other_releases(client: Client, facts: ServerFacts, deployed: StackDetail) -> None:
-    """Warn if a deployment replaces a release that its user may not know of, or undoes a rollback."""
-    name, newest = deployed["name"], deployed.get("release", 0)
+def warn_of_undone_rollback(deployed: StackDetail) -> None:
+    """Warn if a deployment brings back a commit that was rolled back."""
     is_own = deployed.get("release_index") == deployed.get("log_index")
-    other = newest - 1 if is_own else newest
-    if other > facts.newest_release:
-        listing = command_line("releases", "-p", name, cluster=client.cluster)
-        what = f"release {other} of {name} has appeared since this command began"
-        echo_wrapped(f"warning: {what}, and may be newer than what it deploys; see `{listing}`", err=True)
     if is_own and "rolled_back_in" in deployed:
         what = f"this deploys a commit that was rolled back in release {deployed['rolled_back_in']}"
         echo_wrapped(f"warning: {what}; if that is a mistake, revert the commit, and deploy again", err=True)

@@ -8,6 +8,7 @@ import msgspec
 
 from raftyard.actors.projects.binds import Bind
 from raftyard.actors.projects.sources import Sources
+from raftyard.projects.overtaking import Baseline
 from raftyard.projects.service_choice import ALL_SERVICES, ServiceChoice
 
 from .options import IMPORT_IMAGE
@@ -44,6 +45,8 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     has_shown_dangers: bool = False
     project_binds: tuple[Bind, ...] = ()
     """The project's paths that are mounted in place, once its files have been read."""
+    commit: str = ""
+    """The Git commit of these files, if it is known."""
 
 
 class ServerFacts(NamedTuple):
@@ -51,7 +54,6 @@ class ServerFacts(NamedTuple):
 
     stack: StackDetail | None
     """None if the stack is new, or was removed."""
-    newest_release: int
-    """0 if there is none. A stack that was removed still has its releases."""
+    baseline: Baseline
     engine: LocalEngine | None
     """The server's container engine, if it is on this machine and the deployment needs it."""

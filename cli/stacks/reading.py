@@ -14,6 +14,7 @@ from raftyard.projects.options import AccessOptions
 from raftyard.projects.server_facts import DeployedServices
 
 from ..system_command import run
+from .dangers import is_attended
 from .deployment_request import Deployment
 from .file_messages import echo_note
 from .questions import echo_needs, require_consent
@@ -30,6 +31,7 @@ def read_project(
     """Prepare the project for the server. Raises Failed and RaftyardError."""
     given = click.get_current_context().params
     sources = deployment.sources._replace(url=deployment.sources.url or given.get("url") or "")
+    is_asked = is_attended() and not deployment.is_agreed
     options = AccessOptions(
         tell=tell,
         remind=echo_note,
@@ -39,6 +41,7 @@ def read_project(
         import_data=deployment.import_data,
         send=deployment.send,
         cluster=given.get("cluster") or "0",
+        may_replace_project=is_preview or is_asked or deployment.version is not None,
     )
     return compose_document(
         client,

@@ -4,22 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.parsing.compose.like_compose import COMPOSE_LABELS
 from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.project_names import find_project_name
-from raftyard.actors.projects.sources import Sources, select_paths
+from raftyard.actors.projects.sources import Sources, project_folder, select_paths
 from raftyard.api.client import Client
 from raftyard.server.notices import log_notice
 
 from .document import compose_document
+from .git_commit import find_commit
 from .labels import find_compose_labels
 from .local_engine import LocalEngine, find_local_engine
 from .options import AccessOptions
-from .server_facts import deployed_services
+from .overtaking import ProjectDeployment, find_baseline
+from .server_facts import fetch_stack, index_services
 
 
 def read_for_program(
@@ -30,9 +31,9 @@ def read_for_program(
     variables: Mapping[str, str],
     profiles: Sequence[str],
     env_files: Sequence[str],
-) -> tuple[str, dict[str, Any]]:
-    """Return the name and the document of a stack, after building its images. A directory is read as by `up`, and
-    files as by `stack deploy`. Raises InvalidRequest."""
+) -> ProjectDeployment:
+    """Read a project, and build its images. A directory is read as by `up`, and files as by `stack deploy`. Raises
+    InvalidRequest and Conflict."""
     sources = Sources(
         env_files=tuple(env_files), profiles=tuple(profiles), variables=tuple(variables.items()), url=client.url
     )
@@ -43,14 +44,17 @@ def read_for_program(
         engine = find_local_engine(client) if access.is_up else None
         if engine is not None:
             _refuse_takeover(engine, name)
-        document = compose_document(client, sources, name, access, deployed_services(client, name), build=True).document
+        stack, folder = fetch_stack(client, name), project_folder(sources)
+        baseline, commit = find_baseline(client, name, stack), find_commit(folder)
+        deployed = index_services(name, stack["services"] if stack else ())
+        document = compose_document(client, sources, name, access, deployed, build=True).document
         if access.is_up:
             document[COMPOSE_LABELS] = find_compose_labels(sources, name) if engine else {}
     except WrongFile as error:
         raise InvalidRequest(str(error)) from None
     except ProjectError as error:
         raise InvalidRequest(str(error), hint=error.hint, command=error.command) from None
-    return name, document
+    return ProjectDeployment(name, document, baseline, folder, commit)
 
 
 def _refuse_takeover(engine: LocalEngine, name: str) -> None:

@@ -34,3 +34,5 @@ class AccessOptions(NamedTuple):
     """The cluster that commands in advice have to name."""
     remind: Callable[[str], None] | None = None
     """Receives the notes that are repeated with every deployment, which `tell` may show only once."""
+    may_replace_project: bool = False
+    """Whether the user sees what the deployment removes before it happens (`other_project.py`)."""

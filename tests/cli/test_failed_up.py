@@ -80,7 +80,7 @@ def test_nothing_is_undone_after_an_invalid_file_a_timeout_or_an_automatic_rollb
 def test_an_overtaken_deployment_leaves_the_newer_release_alone(shop, monkeypatch):
     shop.write(web=app(3, start_s=600), worker=app(3))
     winner = {"services": {"web": app(4), "worker": app(4)}}
-    after_call(monkeypatch, "warn_of_other_releases", lambda: shop.client.deploy(winner, name="shop"))
+    after_call(monkeypatch, "warn_of_undone_rollback", lambda: shop.client.deploy(winner, name="shop"))
     assert "release 4 is newer than this deployment" in shop.run(UP, 1).stderr
     assert images(shop) == ["app:4", "app:4"]
 
@@ -95,15 +95,16 @@ def test_a_program_can_undo_its_own_deployment_once(shop):
     assert images(shop) == ["app:2", "app:2"]
 
 
-@pytest.mark.parametrize("tag", [3, 4])
-def test_up_warns_of_a_release_that_has_appeared_during_its_build(shop, monkeypatch, tag):
-    shop.write(web=app(tag), worker=app(tag))
-    other = {"services": {"web": app(4), "worker": app(4)}}
-    after_call(monkeypatch, "read_project", lambda: shop.client.deploy(other, name="shop", within="30s"))
-    assert "release 3 of shop has appeared since this command began" in shop.run("up").stderr
+def test_a_release_fails_if_it_waits_for_a_health_check_that_cannot_run(project):
+    project._engine._test = lambda replica: "the check ended with 127: sh: curl: not found"
+    db = app(1) | {"healthcheck": {"test": ["CMD", "curl"], "interval": "100ms"}}
+    project.write(db=db, web=app(1) | {"depends_on": {"db": {"condition": "service_healthy"}}})
+    assert "has a health check that cannot run" in " ".join(project.run("up", 1).output.split())
+    project.write(db=db, web=app(1) | {"depends_on": ["db"]})
+    project.run("up")
 
 
-def test_the_releases_from_before_down_have_not_appeared(shop):
+def test_the_releases_from_before_down_overtake_nothing(shop):
     shop.run("down")
     shop.write(web=app(3), worker=app(3))
     assert "warning" not in shop.run("up").stderr

@@ -49,9 +49,18 @@ def _describe_stack(source: Source, question: Question) -> responses.StackDetail
     first = state.service_table().all[stack.services[0].number]
     if networking := state.networking_table().get(stack.name):
         detail["docker_networks"] = networking.docker_networks
+    if directory := _find_directory(state.service_table().of_stack(stack.name)):
+        detail["directory"] = directory
     if first.like_compose:
         detail["shown_notes"] = [*first.shown_notes]
     return detail
+
+
+def _find_directory(services: tuple[Service, ...]) -> str:
+    """Return the directory of a stack's project. Until a deployment records it, Docker Compose's labels may have it."""
+    recorded = [service.directory for service in services]
+    labelled = [service.compose_labels.get("project.working_dir", "") for service in services]
+    return next(filter(None, (*recorded, *labelled)), "")
 
 
 def _recall_stack(source: Source, question: Question) -> Value:

@@ -17,6 +17,7 @@ FINDINGS = "x-client-findings"
 """The top-level key with which the client says what else it has found out about a project."""
 MAX_LABEL_CHARACTERS = 4_096
 MAX_BUILDS = 1_000
+MAX_DIRECTORY = 500
 MAX_INPUTS = 2_000
 """How many files and directories of a job are compared. Reading them adds a twentieth to an unchanged `up`."""
 _Digest = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{12}\Z")]
@@ -66,7 +67,8 @@ class Findings(msgspec.Struct, frozen=True, kw_only=True):
     project_paths: dict[str, Annotated[str, msgspec.Meta(max_length=MAX_PROJECT_PATH)]] = {}
     """By `source`, the relative paths of the mounts that have backups."""
     builds: Annotated[dict[str, _ExactImage], msgspec.Meta(max_length=MAX_BUILDS)] = {}
-    """See `PutStack`."""
+    directory: Annotated[str, msgspec.Meta(max_length=MAX_DIRECTORY)] = ""
+    """For these two fields, see `PutStack`."""
     defaults: Annotated[tuple[tuple[str, str], ...], msgspec.Meta(max_length=MAX_DEFAULTS)] = ()
     """(variable, default) for the unset variables that have a default in the files."""
     job_inputs: dict[str, Annotated[dict[_Digest, int | None], msgspec.Meta(max_length=MAX_INPUTS)]] = {}
