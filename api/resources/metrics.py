@@ -131,7 +131,8 @@ class _Collector:
             for replica in cluster["replicas"]
         ]
         for name, (text, metric, factor) in OF_REPLICAS.items():
-            used = [(labels, amount * factor) for labels, one in replicas if (amount := one[metric]) is not None]
+            measured = [(labels, replica[metric]) for labels, replica in replicas]
+            used = [(labels, amount * factor) for labels, amount in measured if amount is not None]
             yield _gauge(f"replica_{name}", text, REPLICA, _add_up(used))
 
     def _ports(self) -> Iterator[core.Metric]:

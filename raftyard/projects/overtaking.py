@@ -56,7 +56,7 @@ def find_baseline(client: Client, name: str, stack: StackDetail | None) -> Basel
 
 
 def send_project(
-    client: Client, project: ProjectDeployment, *, version: int | None = None, **query: object
+    client: Client, project: ProjectDeployment, *, version: int | None = None, **query: Any
 ) -> StackDetail:
     """Deploy a project. `version` is the only version of the stack that the user has agreed to change. Raises Conflict
     if the deployment was overtaken, and RaftyardError."""

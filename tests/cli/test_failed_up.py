@@ -100,6 +100,7 @@ def test_a_release_fails_if_it_waits_for_a_health_check_that_cannot_run(project)
     db = app(1) | {"healthcheck": {"test": ["CMD", "curl"], "interval": "100ms"}}
     project.write(db=db, web=app(1) | {"depends_on": {"db": {"condition": "service_healthy"}}})
     assert "has a health check that cannot run" in " ".join(project.run("up", 1).output.split())
+    project.run("up --no-deps web")
     project.write(db=db, web=app(1) | {"depends_on": ["db"]})
     project.run("up")
 

@@ -321,10 +321,11 @@ class ProcessRuntime:
 
     def _ports_for(self, spec: ServiceSpec) -> tuple[tuple[int, int], ...]:
         """Choose a port of this machine for each target, however often it is published. With mode `host`, it is the
-        published port itself."""
+        first such published port itself."""
         taken = {port for replica in tuple(self._replicas.values()) for _, port in replica.ports}
-        fixed = {port.target or port.published: port.published for port in spec.ports if port.mode == "host"}
-        taken.update(fixed.values())
+        own_ports = [port for port in spec.ports if port.mode == "host"]
+        taken.update([port.published for port in own_ports])
+        fixed = {port.target or port.published: port.published for port in reversed(own_ports)}
         chosen: dict[int, int] = {}
         for target in dict.fromkeys([port.target or port.published for port in spec.ports]):
             chosen[target] = fixed[target] if target in fixed else _free_port(taken)
