@@ -12,6 +12,7 @@ _GIT = ("git", "--no-optional-locks", "-c", "core.fsmonitor=false")
 _STATUS = ("status", "--porcelain=v2", "--branch", "--no-ahead-behind", "--untracked-files=no", ".")
 _DIRTY = "-dirty"
 _ID = re.compile(r"[0-9a-f]{4,64}")
+_PARENT = re.compile(rb"^parent ([0-9a-f]{40,64})$", re.MULTILINE)
 _HEAD = re.compile(rb"^# branch\.oid ([0-9a-f]{40,64})$", re.MULTILINE)
 
 
@@ -40,7 +41,7 @@ def is_descendant(folder: Path, commit: str, *, of: str) -> bool:
     try:
         # A shallow clone, as in most CI jobs, lacks the history, but its commit still names its parents.
         headers = _run_git(folder, "cat-file", "commit", later).partition(b"\n\n")[0]
-        if f"\nparent {earlier}".encode() not in headers:
+        if earlier.encode() not in _PARENT.findall(headers):
             _run_git(folder, "merge-base", "--is-ancestor", earlier, later)
     except (OSError, subprocess.SubprocessError):
         return False

@@ -43,7 +43,8 @@ class ProjectDeployment(NamedTuple):
     baseline: Baseline
     folder: Path
     commit: str
-    has_named_services: bool = False
+    is_partial: bool = False
+    """Whether it only changes some services, as `up SERVICE` does."""
 
 
 def find_baseline(client: Client, name: str, stack: StackDetail | None) -> Baseline:
@@ -97,7 +98,7 @@ def _refuse_overtaken(client: Client, project: ProjectDeployment) -> None:
 def _may_be_newer(release: ReleaseView, project: ProjectDeployment) -> bool:
     if release["number"] <= project.baseline.release:
         return False
-    if project.has_named_services:
+    if project.is_partial:
         # `up web` and `up worker` may run at the same time.
         deployed = {f"{project.stack}_{service}" for service in active_services(project.document)}
         if deployed.isdisjoint(release["changes"]):

@@ -196,10 +196,30 @@ def test_the_same_project_may_be_deployed_twice_at_once(shop, during_build):
     shop.run(UP)
 
 
+def test_another_build_of_the_same_file_is_no_such_repetition(shop, during_build):
+    def built(mark):
+        return app(2) | {"x-raftyard": {"force_update": mark}}
+
+    shop.write(web=built(7), worker=app(2))
+    during_build(lambda: shop.client.deploy({"services": {"web": built(8), "worker": app(2)}}, name="shop"))
+    assert "overtaken" in shop.run(UP, 1).stderr
+
+
 def test_different_services_may_be_deployed_at_once(shop, during_build):
     during_build(lambda: release(shop, 1, 3))
     shop.run(f"{UP} web")
     assert images(shop) == ["app:2", "app:3"]
+
+
+def test_but_not_if_that_would_remove_a_service_of_the_other_release(shop, during_build):
+    added = {"services": {"web": app(1), "worker": app(1), "mail": app(1)}}
+    during_build(lambda: shop.client.deploy(added, name="shop"))
+    assert "overtaken" in shop.run(f"{UP} web --remove-orphans", 1).stderr
+
+
+def test_a_mistake_in_the_variables_is_explained_although_the_commit_is_looked_up_first(shop):
+    shop.write({".env": "A='open"}, web=app(2))
+    assert "is not closed" in shop.run("up -p shop", 2).stderr
 
 
 @pytest.mark.parametrize("command", ["scale web=3", "restart web", "stop worker", "down"])

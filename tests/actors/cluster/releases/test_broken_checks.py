@@ -25,7 +25,7 @@ class Shop(EngineYard):
 
     def deploy(self, program: str, tag: int = 1, condition: str = "service_healthy", **check: Any) -> None:
         db = {"image": "db", "healthcheck": {"test": ["CMD", program], "interval": "2s"} | check}
-        app = {"image": f"app:{tag}", "depends_on": {"db": {"condition": condition}}}
+        app = {"image": f"app:{tag}", "restart": "always", "depends_on": {"db": {"condition": condition}}}
         self.ask(ChangeStack(stack="shop", body={"services": {"db": db, "app": app}}))
 
     def apps(self) -> list[str]:
