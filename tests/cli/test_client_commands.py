@@ -252,7 +252,7 @@ def test_no_answer_shows_a_password_and_none_is_lost(raftyard, running, tmp_path
     assert raftyard("service", "update", "vault_web", "--patch", '{"env": {"MODE": "fast"}}').exit_code == 0
     again = raftyard("plan", "stack", str(tmp_path / "vault.yaml"), "vault").output
     assert ": 1 unchanged\n" in again and "->" not in again
-    assert "of-" not in printed + plan + again
+    assert "of-" not in (printed + plan + again).replace(str(tmp_path), "")  # pytest has it in its directories.
     copied = raftyard("service", "create", "vault_copy", "--spec", str(tmp_path / "spec.json"))
     assert "vault_copy has no secret /run/secrets/key yet\n  send its content" in copied.output
 
