@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from functools import partial
@@ -24,12 +24,20 @@ from . import Options, UsageError, number, sample, talk
 from ._server import Server, until
 from .rest import free_ports
 
-PROJECTS = ("plain", "layered", "release", "release_all")
+PROJECTS = ("plain", "layered", "release", "release_all", "files")
 _APP = {"image": "traefik/whoami", "restart": "unless-stopped", "stop_signal": "SIGKILL"}
 _SITE = _APP | {
     "image": "busybox:1",
     "command": ["sh", "-c", "echo -n ${VERSION} >/tmp/index.html && exec httpd -f -h /tmp"],
 }
+_LAYOUTS: dict[str, tuple[str, list[str]]] = {
+    "few": ("", [".:/app"]),
+    "packages": ("node_modules", [".:/app"]),
+    "uploads": ("uploads", ["./uploads:/uploads"]),
+    "shared": ("images", [".:/app"]),
+    "inputs": ("images", []),
+}
+"""The folder that has most files of a project, and the mounts of its site."""
 
 Tools = dict[str, list[str]]
 """The commands of Compose and Raftyard."""
@@ -38,7 +46,7 @@ Run = Callable[..., float]
 
 
 def run(options: Options) -> dict[str, Any]:
-    """--runs (5), --services (10), --projects (plain,layered,release,release_all)"""
+    """--runs (5), --services (10), --projects (plain,layered,release,release_all,files), --files (100000)"""
     runs, count = number(options, "runs", 5), number(options, "services", 10)
     chosen = str(options.get("projects", ",".join(PROJECTS))).split(",")
     if unknown := [name for name in chosen if name not in PROJECTS]:
@@ -55,6 +63,7 @@ def run(options: Options) -> dict[str, Any]:
             "layered": partial(_time_starts, opened, _layers(count)),
             "release": partial(_time_releases, opened, 1),
             "release_all": partial(_time_releases, opened, count),
+            "files": partial(_time_large_projects, opened, number(options, "files", 100_000)),
         }
         return {"runs": runs} | {name: measurements[name](name, runs) for name in chosen}
 
@@ -69,7 +78,9 @@ def _layers(count: int) -> dict[str, Any]:
 
 
 @contextmanager
-def _open_project(tools: Tools, environment: dict[str, str], project: dict[str, Any]) -> Iterator[Run]:
+def _open_project(
+    tools: Tools, environment: dict[str, str], project: dict[str, Any], files: Iterable[str] = ()
+) -> Iterator[Run]:
     def time_command(tool: str, *words: str, **variables: str) -> float:
         began_s = time.monotonic()
         ran = subprocess.run(
@@ -81,6 +92,9 @@ def _open_project(tools: Tools, environment: dict[str, str], project: dict[str, 
 
     with TemporaryDirectory() as folder:
         Path(folder, "compose.yaml").write_text(json.dumps(project), encoding="utf-8")
+        for file in files:
+            Path(folder, file).parent.mkdir(parents=True, exist_ok=True)
+            Path(folder, file).touch()
         yield time_command
 
 
@@ -130,6 +144,30 @@ def _time_releases(opened: Callable[..., Any], count: int, name: str, runs: int)
         "unchanged_of_compose": _ratio(samples, "unchanged_s"),
         "monitor_s": monitor_s,
     }
+
+
+def _time_large_projects(opened: Callable[..., Any], count: int, name: str, runs: int) -> dict[str, Any]:
+    """Measure the CPU time of an unchanged `up` whose job mounts a project with so many files."""
+    times: dict[str, list[float]] = defaultdict(list)
+    for layout, (folder, site_mounts) in _LAYOUTS.items():
+        job = {"image": "busybox:1", "command": "true", "volumes": [".:/app"]}
+        waits = {"migrate": {"condition": "service_completed_successfully"}}
+        services = {"migrate": job, "site": _APP | {"volumes": site_mounts, "depends_on": waits}}
+        files = [f"{folder}/{index // 100}/{index}.png" for index in range(count if folder else 0)]
+        with opened({"name": name, "services": services}, ["migrations/1.sql", *files]) as time_command:
+            time_command("raftyard", "up", "--yes")
+            for _ in range(runs + 1):
+                before_s = _children_cpu_s()
+                time_command("raftyard", "up")
+                times[f"{layout}_cpu_s"].append(_children_cpu_s() - before_s)
+            time_command("raftyard", "down")
+        _show_round(name, times)
+    return _summarize(times)
+
+
+def _children_cpu_s() -> float:
+    used = os.times()
+    return used.children_user + used.children_system
 
 
 def _has_version(port: int, version: int, released: Future[float]) -> bool:

@@ -164,6 +164,7 @@ class PlannedProject(NamedTuple):
             mounted_ranges=read.networking.findings.ranges,
             defaults=read.networking.findings.defaults or self.project.find_defaults(),
             keeps_stops=self.keeps_stops,
+            outdated=read.networking.findings.outdated,
         )
 
 

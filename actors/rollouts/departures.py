@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from shlex import quote
 
+from ..errors import command_line
 from ..problems.words import some
 from ..responses import ProblemView, RolloutView, ServiceRollout
 from ..state.releases.departure_choice import MAX_RETRY_MS, Candidate
@@ -38,11 +39,19 @@ def describe_candidate(candidate: Candidate) -> str:
     obstacles = candidate.leaver.obstacles
     if not obstacles:
         handover = "; its clients move once its successor is ready" if candidate.has_heirs else ""
-        return f"keeps running until the release has worked{handover}"
+        outdated = [*candidate.leaver.outdated]
+        restart = f", and {describe_restart(outdated)}" if outdated else ""
+        return f"keeps running until the release has worked{restart}{handover}"
     unless = ", unless its data has been opened" if any(need.resource == "data" for need in obstacles) else ""
     if not all(obstacle.is_new for obstacle in obstacles):
         return f"stops first, because {_describe_obstacle(obstacles[0])}; it returns if that is rolled back{unless}"
     return f"stops first, because {_describe_obstacle(obstacles[0])}; it returns if the release fails{unless}"
+
+
+def describe_restart(outdated: Sequence[str]) -> str:
+    """Say which restart a leaving service waits for. The text follows `until`."""
+    has, its = ("has", "its") if len(outdated) == 1 else ("have", "their")
+    return f"{some(outdated, 'service')} {has} restarted with {its} edited settings"
 
 
 def _describe_obstacle(obstacle: Obstacle) -> str:
@@ -86,8 +95,9 @@ def _describe_displacement(name: str, leaver: str, failure: str) -> ProblemView:
 def with_departures(view: RolloutView, services: Services, max_monitor_s: float | None) -> RolloutView:
     """Keep a verdict open while removed services are about to be deleted or restarted, and list those services."""
     departures = list_departures(services)
-    leaving = {departure["name"]: _describe_departure(departure) for departure in departures}
-    if view["state"] == "failed":
+    has_failed = view["state"] == "failed"
+    leaving = {departure["name"]: _describe_departure(departure, has_failed) for departure in departures}
+    if has_failed:
         removed = [name for facts in services.values() if facts for name in facts.get("removed", ())]
         leaving |= dict.fromkeys(removed, "was removed, and only returns with a rollback")
         if any(map(_is_returning, departures)):
@@ -119,7 +129,7 @@ def _is_returning(departure: DepartureFacts) -> bool:
     return departure["is_changing"] or (departure["may_return"] and departure["age_s"] < MAX_RETURN_S)
 
 
-def _describe_departure(departure: DepartureFacts) -> str:
+def _describe_departure(departure: DepartureFacts, has_failed: bool) -> str:
     if departure.get("is_job"):
         return f"{_AFTER_RUN} (to end it now: raftyard service remove {quote(departure['name'])})"
     if departure["opened_by"] and departure["phase"] == "stopped":
@@ -129,5 +139,8 @@ def _describe_departure(departure: DepartureFacts) -> str:
         return f"was stopped{for_whom}, and is removed once a release has worked"
     if not departure["is_running"]:
         return "is not running, and is removed once a release has worked"
+    if (outdated := departure.get("outdated")) and not has_failed:
+        command = command_line("restart", *outdated)
+        return f"still runs, until {describe_restart(outdated)} (to remove it: {command})"
     runs = "runs again" if departure["phase"] == "returned" else "still runs"
     return f"{runs}, until a release without it has worked"

@@ -4,22 +4,19 @@ because programs may reload their files."""
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
-from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.errors import RaftyardError, command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import some
-from raftyard.actors.projects.binds import Bind
 from raftyard.actors.projects.sources import project_folder
-from raftyard.actors.runtimes.containers.labels import LABEL
 from raftyard.api.client import Client
-from raftyard.projects.edited_settings import inspect_mount, select_settings
+from raftyard.projects.edited_settings import MountState, inspect_mount, inspect_running_mounts, select_settings
 from raftyard.projects.local_engine import LocalEngine
 
 from .deployment_request import Deployment
@@ -27,8 +24,6 @@ from .notes import Notes
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackDetail
-
-Container = Mapping[str, Any]
 
 
 def echo_edited_settings(
@@ -49,41 +44,17 @@ def echo_edited_settings(
         return
     readers: dict[tuple[Path, ...], list[str]] = {}
     with suppress(RaftyardError):  # A container may just have ended. No deployment fails for this note.
-        containers = engine.list_containers({"label": [f"{LABEL}stack={stack['name']}"], "status": ["running"]})
-        for service in dict.fromkeys([bind.service for bind in binds]):
-            own = _select_replicas(client, containers, prefix + service)
-            mounts = [bind for bind in binds if bind.service == service]
-            if edited := tuple(_list_edited_files(engine, own, mounts, notes)):
+        for service, states in inspect_running_mounts(client, engine, stack["name"], binds, inspect_mount).items():
+            if edited := tuple(_list_edited_files(states, notes)):
                 readers.setdefault(edited, []).append(service)
     for files, services in readers.items():
         command = command_line("restart", *[prefix + service for service in services], cluster=client.cluster)
         click.echo(printable(f"raftyard: {_describe_edit(files, services, folder)}, run `{command}`"), err=True)
 
 
-def _select_replicas(client: Client, containers: Sequence[Container], service: str) -> list[Container]:
-    """Select the containers of a service, unless an update is stopping them."""
-    own = [container for container in containers if container["Labels"].get(f"{LABEL}service") == service]
-    if len({container["Labels"].get(f"{LABEL}version") for container in own}) < 2:
-        return own
-    tasks = client.all(f"services/{service}/tasks")["results"]
-    staying = {task.get("replica") for task in tasks if task["desired"] == "RUNNING"}
-    return [container for container in own if container["Id"] in staying]
-
-
-def _list_edited_files(
-    engine: LocalEngine, containers: Sequence[Container], binds: Sequence[Bind], notes: Notes
-) -> Iterator[Path]:
-    """List the files that have changed since the first of these containers started, and remember the other mounts."""
-    if not containers:
-        return
-    starts = [engine.inspect_container(container["Id"])["State"]["StartedAt"] for container in containers]
-    started_s = min(map(datetime.fromisoformat, starts)).timestamp()
-    # A file that was sent as a config, or whose mount was rolled back, is not among these.
-    targets = {mount["Destination"] for container in containers for mount in container["Mounts"]}
-    for bind in binds:
-        state = inspect_mount(bind, started_s) if bind.target in targets else None
-        if state is None:
-            continue
+def _list_edited_files(states: Sequence[MountState], notes: Notes) -> Iterator[Path]:
+    """List the files that have changed in the mounts of a service, and remember the other mounts."""
+    for state in states:
         if state.newer and not notes.is_known(state.digest):
             yield from state.newer
         else:

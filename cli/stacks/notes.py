@@ -7,12 +7,12 @@ another machine, or in CI.
 from __future__ import annotations
 
 from contextlib import suppress
-from hashlib import sha256
 from typing import TYPE_CHECKING
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.state.specs.bounds import MAX_NOTES
 from raftyard.api.client import Client
+from raftyard.projects.server_facts import digest_note
 
 from ..wrapping import echo_wrapped
 
@@ -35,11 +35,11 @@ class Notes:
 
     def remember(self, fact: str) -> None:
         """Record a note, or another fact that the next deployment should know."""
-        self._digests[_make_digest(fact)] = None
+        self._digests[digest_note(fact)] = None
 
     def is_known(self, fact: str) -> bool:
         """Check whether the last successful deployment has recorded this."""
-        return _make_digest(fact) in self._known
+        return digest_note(fact) in self._known
 
     def tell(self, note: str) -> None:
         """Print a note if it is new, and only once."""
@@ -54,7 +54,3 @@ class Notes:
         if deployed.get("shown_notes", digests) != digests:
             with suppress(RaftyardError):
                 client.ask("PUT", f"stacks/{deployed['name']}/notes", {"digests": digests})
-
-
-def _make_digest(fact: str) -> str:
-    return sha256(fact.encode(errors="replace")).hexdigest()[:12]

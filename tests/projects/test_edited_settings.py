@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from raftyard.actors.projects.binds import Bind
-from raftyard.projects.edited_settings import MAX_BYTES, inspect_mount, select_settings
+from raftyard.actors.projects.sources import Sources
+from raftyard.projects.edited_settings import MAX_BYTES, inspect_any_mount, inspect_mount, select_settings
 
 
 def write(folder: Path, *names: str, text: str = "text") -> None:
@@ -81,3 +82,25 @@ def test_the_root_and_what_services_write_are_left_out(tmp_path: Path) -> None:
         Bind("db", str(tmp_path / "init.sql"), "/docker-entrypoint-initdb.d/init.sql", True),
     ]
     assert select_settings([settings, *others], tmp_path) == [settings]
+
+
+@pytest.mark.parametrize(
+    ("source", "is_read_only", "file", "counts"),
+    [
+        ("nginx.conf", False, "nginx.conf", True),
+        (".", False, ".env", True),
+        (".", False, "config/backends.json", True),
+        ("src", True, "src/settings.py", True),
+        (".", False, "compose.yaml", False),
+        (".", False, "views.py", False),
+        ("pgdata", False, "pgdata/postgresql.conf", False),
+    ],
+)
+def test_before_a_removal_settings_are_also_found_among_code(
+    tmp_path: Path, source: str, is_read_only: bool, file: str, counts: bool
+) -> None:
+    write(tmp_path, file, "src/app.py", "pgdata/postmaster.pid")
+    sources, bind = Sources(project_directory=str(tmp_path)), Bind("web", str(tmp_path / source), "/app", is_read_only)
+    state = inspect_any_mount(sources, bind, started_s=0)
+    assert (state.newer if state else []) == ([tmp_path / file] if counts else [])
+    assert not counts or not inspect_any_mount(sources, bind, started_s=math.inf).newer

@@ -7,13 +7,16 @@ spec, so that plans, releases, backups and dependents treat it like any changed 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from ...parsing.compose.document import StackSpec
+from ...parsing.compose.like_compose import Findings, JobFiles, JobMount
 from ...state.specs.networking import KnownJob, KnownStack
+
+_KEY = "@"
+"""In a record, this marks the key of a mount."""
 
 
 class JobReview(NamedTuple):
@@ -31,18 +34,20 @@ def repeat_jobs(name: str, stack: StackSpec, known: KnownStack) -> tuple[StackSp
     repeated = _select_named([f"{name}_{service}" for service in findings.named], known)
     uncertain = [f"{name}_{service}" for service in findings.unread_inputs]
     inputs = {}
-    for service, digests in findings.job_inputs.items():
+    for service, files in _list_job_files(findings).items():
         full_name = f"{name}_{service}"
         job, reruns = known.jobs.get(full_name, KnownJob()), _count_reruns(known, full_name)
-        if job.inputs == _write_record(reruns, digests):
+        if job.inputs == _write_record(reruns, files):
             continue
-        if job.inputs and _has_new_input(job, reruns, digests):
+        if job.ended_ms is not None and files.ended_ms is not None:
+            job = replace(job, ended_ms=files.ended_ms)  # Our own clock has stood still while no server ran.
+        if _has_new_input(job, reruns, files):
             repeated.append(full_name)
-        else:
+        elif _read_digests(job.inputs) != _read_digests(_write_record(reruns, files)):
             uncertain.append(full_name)
             if job.inputs and job.ended_ms is None:
                 continue  # Its output cannot be told from its input until it has ended.
-        inputs[full_name] = _write_record(reruns + (full_name in repeated), digests)
+        inputs[full_name] = _write_record(reruns + (full_name in repeated), files)
     for service, spec in specs.items():
         reruns = _count_reruns(known, service) + (service in repeated)
         if reruns != spec.reruns:
@@ -64,20 +69,45 @@ def _count_reruns(known: KnownStack, service: str) -> int:
     return 0 if spec is None else spec.reruns
 
 
-def _write_record(reruns: int, digests: Iterable[str]) -> str:
-    """Write `Service.inputs`: the rerun that gets these files, and their digests."""
-    return " ".join([str(reruns), *sorted(digests)])
+def _list_job_files(findings: Findings) -> dict[str, JobFiles]:
+    """Return the files by job. The previous release's client sends them as if each job had one mount."""
+    older = {}
+    for job, digests in findings.job_inputs.items():
+        older[job] = JobFiles(mounts=(JobMount(key="", digests=digests, is_plain=True),))
+    return older | findings.job_files
 
 
-def _has_new_input(job: KnownJob, reruns: int, digests: Mapping[str, int | None]) -> bool:
-    """Check for a file that the job has not seen. What has changed before the end of its run may be its own output."""
-    recorded_reruns, *recorded_digests = job.inputs.split()
-    if int(recorded_reruns) > reruns:
+def _write_record(reruns: int, files: JobFiles) -> str:
+    """Write `Service.inputs`: the rerun that gets these files, their digests, and the keys of their mounts."""
+    digests = {digest for mount in files.mounts for digest in mount.digests}
+    keys = [_KEY + mount.key for mount in files.mounts if mount.key]
+    return " ".join([str(reruns), *sorted(digests), *sorted(keys)])
+
+
+def _read_digests(record: str) -> list[str]:
+    return [word for word in record.split()[1:] if not word.startswith(_KEY)]
+
+
+def _has_new_input(job: KnownJob, reruns: int, files: JobFiles) -> bool:
+    """Check for a file that the job has not seen."""
+    words = job.inputs.split()
+    if words and int(words[0]) > reruns:
         return True  # The rerun for these files was withdrawn.
-    recorded = set(recorded_digests)
-    for digest, changed_ms in digests.items():
-        if digest in recorded:
-            continue
-        if changed_ms is None or (job.ended_ms is not None and changed_ms > job.ended_ms):
+    recorded = set(words)
+    is_older_record = bool(words) and _KEY not in job.inputs
+    for mount in files.mounts:
+        if _KEY + mount.key in recorded or (is_older_record and mount.is_plain):
+            changes = [changed_ms for digest, changed_ms in mount.digests.items() if digest not in recorded]
+        elif job.is_completed and 0 < job.deployed_ms < mount.modified_ms:
+            # Without digests to compare, only the time tells that a file is newer than the last deployment.
+            changes = [mount.modified_ms if mount.is_written else None]
+        else:
+            changes = []
+        if any(_is_input(job, changed_ms) for changed_ms in changes):
             return True
     return False
+
+
+def _is_input(job: KnownJob, changed_ms: int | None) -> bool:
+    """Check that a changed file is not the job's own output. Without a time, no job can have written it."""
+    return changed_ms is None or (job.ended_ms is not None and changed_ms > job.ended_ms)

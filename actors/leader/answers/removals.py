@@ -56,13 +56,16 @@ class LeaverChoice(TypedDict):
     sentence: str
     as_worker: NotRequired[str]
     """The `Leaver` in JSON if it does not listen, and is kept all the same."""
+    refused_for: NotRequired[list[str]]
+    """The outdated services because of which the deployment is refused, if this one listens."""
 
 
 def _choose_leavers(source: Source, question: Question) -> list[LeaverChoice]:
     deployment = question.of
     if not isinstance(deployment, StackPlanRequest):
         return []
-    candidates = source.state.choose_leavers(deployment.name, dict(deployment.services), deployment.keeps)
+    outdated = None if deployment.outdated is None else [f"{deployment.name}_{name}" for name in deployment.outdated]
+    candidates = source.state.choose_leavers(deployment.name, dict(deployment.services), deployment.keeps, outdated)
     return [_describe_choice(candidate) for candidate in candidates]
 
 
@@ -76,6 +79,8 @@ def _describe_choice(candidate: Candidate) -> LeaverChoice:
     }
     if candidate.as_worker is not None:
         choice["as_worker"] = msgspec.json.encode(candidate.as_worker).decode()
+    if candidate.is_refused:
+        choice["refused_for"] = [*candidate.leaver.outdated]
     return choice
 
 
@@ -106,12 +111,13 @@ def _describe_departure(source: Source, leaver: Service) -> DepartureFacts:
     state, departure = source.state, leaver.departure
     assert departure is not None
     judgement = state.judge_departure(leaver, source.now_ms)
+    outdated = state.list_outdated(departure)
     return {
         "name": leaver.name,
         "phase": departure.phase,
         "is_running": bool(state.running_count(leaver.name)),
         "has_crashed": any(past.at_ms >= departure.since_ms for past in state.history(leaver.name, 1)),
-        "is_due": judgement in ("monitoring", "worked"),
+        "is_due": judgement == "monitoring" or (judgement == "worked" and not outdated),
         "is_changing": state.choose_departure_step(leaver, source.now_ms) != departure,
         "may_return": state.may_return(leaver),
         "age_s": (source.now_ms - departure.since_ms) / 1_000,
@@ -119,6 +125,7 @@ def _describe_departure(source: Source, leaver: Service) -> DepartureFacts:
         "successors": [*dict.fromkeys([obstacle.successor for obstacle in departure.obstacles])],
         "displaced": departure.displaced,
         "is_job": leaver.spec.is_job,
+        "outdated": outdated,
     }
 
 

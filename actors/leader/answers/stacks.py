@@ -93,7 +93,7 @@ def _describe_job(source: Source, job: Service) -> KnownJob:
     if not job.placed and source.loop is not None and (ends := source.state.history(job.name, 1)):
         age_ms = source.now_ms - ends[0].at_ms
         ended_ms = source.loop.term.wall_ms() - age_ms
-    return KnownJob(inputs=job.inputs, is_completed=is_completed(job), ended_ms=ended_ms)
+    return KnownJob(inputs=job.inputs, is_completed=is_completed(job), ended_ms=ended_ms, deployed_ms=job.deployed_ms)
 
 
 def _read_stack_document(source: Source, question: Question) -> StoredDocument | None:

@@ -58,6 +58,8 @@ class Departures(Controller):
         state, now_ms = self.leader.state, self.term.clock_ms()
         if departure.phase not in ("serving", "handed-over") or service.spec.is_job:
             return departure
+        if state.list_outdated(departure):
+            return departure
         waiting = _list_waiting(state, service, departure, now_ms)
         if not waiting:
             return departure

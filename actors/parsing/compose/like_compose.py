@@ -19,8 +19,9 @@ MAX_LABEL_CHARACTERS = 4_096
 MAX_BUILDS = 1_000
 MAX_DIRECTORY = 500
 MAX_INPUTS = 2_000
-"""How many files and directories of a job are compared. Reading them adds a twentieth to an unchanged `up`."""
+"""How many files and directories of a mount are read. That many add a twentieth to an unchanged `up`."""
 _Digest = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{12}\Z")]
+_Digests = Annotated[dict[_Digest, int | None], msgspec.Meta(max_length=MAX_INPUTS)]
 _ExactImage = Annotated[str, msgspec.Meta(pattern=r"^([\w.:/-]{1,255}@)?sha256:[0-9a-f]{1,64}\Z")]
 _LABELS = ("config-hash", "project.config_files", "project.working_dir", "version")
 """The labels that a client may set. The others say which project and service a container belongs to."""
@@ -57,6 +58,31 @@ def read_compose_labels(stack: str, document: Mapping[str, object]) -> dict[str,
     }
 
 
+class JobMount(msgspec.Struct, frozen=True, kw_only=True):
+    """The files of one mount of a job. All times are in milliseconds since 1970."""
+
+    key: _Digest
+    """Changes if other files of the mount count, so that its digests cannot be compared with earlier ones."""
+    digests: _Digests
+    """Where a job may have written the file, the digest has the time of its last change."""
+    modified_ms: int = 0
+    """The time of the newest file."""
+    is_plain: bool = False
+    """Whether the previous release has recorded the same digests."""
+
+    @property
+    def is_written(self) -> bool:
+        """Whether a job can write to it."""
+        return None not in self.digests.values()
+
+
+class JobFiles(msgspec.Struct, frozen=True, kw_only=True):
+    """What a job mounts from its project, and when its last run has ended, if the engine knows that."""
+
+    mounts: Annotated[tuple[JobMount, ...], msgspec.Meta(max_length=MAX_INPUTS)] = ()
+    ended_ms: int | None = None
+
+
 class Findings(msgspec.Struct, frozen=True, kw_only=True):
     """What the client has found out about a project. Services have the names that they have in the file."""
 
@@ -71,13 +97,16 @@ class Findings(msgspec.Struct, frozen=True, kw_only=True):
     """For these two fields, see `PutStack`."""
     defaults: Annotated[tuple[tuple[str, str], ...], msgspec.Meta(max_length=MAX_DEFAULTS)] = ()
     """(variable, default) for the unset variables that have a default in the files."""
-    job_inputs: dict[str, Annotated[dict[_Digest, int | None], msgspec.Meta(max_length=MAX_INPUTS)]] = {}
-    """By job: the digests of the files that it mounts from the project. Where a job may have written the file, the
-    digest has the time of its last change, in milliseconds since 1970."""
+    job_files: dict[str, JobFiles] = {}
+    job_inputs: dict[str, _Digests] = {}
+    """By job: the digests of its plain mounts, which is all that the previous release sends and reads."""
     unread_inputs: tuple[str, ...] = ()
     """The jobs that also mount files which the client has not read."""
     named: tuple[str, ...] = ()
     """The services that the command names."""
+    outdated: tuple[str, ...] | None = None
+    """The services whose mounted settings were edited after their replicas had started. None if the client has not
+    looked, which it only does if a service has left the file."""
 
 
 def read_findings(document: Mapping[str, object]) -> Findings:

@@ -45,6 +45,8 @@ class StackPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="s
     defaults: tuple[tuple[str, str], ...] = ()
     """The value of `Findings.defaults`, for finding the dangers of the deployment."""
     keeps_stops: bool = False
+    outdated: tuple[str, ...] | None = None
+    """The value of `Findings.outdated`, for deciding when omitted services stop."""
 
 
 class CallPlanRequest(_PlanRequest, frozen=True, kw_only=True, gc=False, tag="call"):

@@ -8,6 +8,8 @@ Until a release has worked, the previous one stays whole:
     is in a successor's way     stops               is removed                    returns, unless its data was opened
     any other                   keeps running       is removed                    keeps running
 
+A service that keeps running also outlasts the services with edited settings (`outdated_services.py`).
+
 `choose_leavers` decides the first column, and `choose_next_step` the others. The log only gets their results, so this
 file can change without new log rules.
 """
@@ -15,7 +17,7 @@ file can change without new log rules.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
@@ -43,6 +45,7 @@ from ..values.departures import Departure, Leaver, Obstacle
 from ..values.task_states import TaskState
 from .departures import list_heirs
 from .exclusive_resources import NamedSpec, list_conflicts
+from .outdated_services import choose_outdated, list_outdated
 from .reading import Timeline, read_stack
 
 MAX_RETRY_MS = 10_000
@@ -68,20 +71,28 @@ class Candidate(NamedTuple):
     listens."""
     as_worker: Leaver | None = None
     """How it leaves if it does not listen. None if it is then removed at once."""
+    is_refused: bool = False
+    """Whether it would have to stop for a successor, although the client has reported services that may use it."""
 
 
 # -- at the deployment
 
 
 def choose_leavers(
-    tables: ClusterTables, stack: str, requested: Mapping[str, ServiceSpec], keeps: Collection[str]
+    tables: ClusterTables,
+    stack: str,
+    requested: Mapping[str, ServiceSpec],
+    keeps: Collection[str],
+    outdated: Sequence[str] | None = None,
 ) -> list[Candidate]:
-    """Select the omitted services that the previous release may need. The others are removed at once."""
+    """Select the omitted services that the previous release may need. The others are removed at once. `outdated` is
+    `Findings.outdated`, with full names."""
     services = [service for service in tables.services.of_stack(stack) if not is_temporary(service.spec)]
     omitted = [service for service in services if service.name not in requested and service.name not in keeps]
     if not omitted:
         return []
     specs = keep_stack_settings(recall_stack(tables, stack), dict(requested), ())
+    kept = {service.name: service.spec for service in services if service.name in keeps} | specs
     timeline, candidates = read_stack(tables, stack), []
     for service in omitted:
         if select_runs(tables, service):
@@ -90,12 +101,15 @@ def choose_leavers(
             continue
         obstacles = _list_obstacles(timeline, service, specs)
         if _may_be_needed(timeline, service, specs) and (can_stop(service) or not obstacles):
+            is_running = bool(tables.replicas_of(service).running())
+            users = choose_outdated(tables, service, kept, outdated) if is_running else {}
             candidate = Candidate(
-                leaver=_choose_leaver(tables, service, obstacles),
+                leaver=replace(_choose_leaver(tables, service, obstacles), outdated=users),
                 seems_to_listen=_was_kept_as_listener(service) or seems_to_listen(service, services),
                 has_ports=bool(service.spec.ports),
                 has_heirs=any(share_addresses(service.spec, spec) for spec in specs.values()),
                 as_worker=_keep_worker(tables, service, specs, obstacles),
+                is_refused=bool(obstacles and users and outdated),
             )
             candidates.append(candidate)
     return candidates
@@ -217,7 +231,7 @@ def choose_next_step(tables: ClusterTables, service: Service, now_ms: int) -> De
         is_due = not added or any(is_only_held_by_leavers(tables, other) for other in added)
         return None if is_due else departure
     judgement = judge_departure(tables, service, now_ms)
-    if judgement == "worked":
+    if judgement == "worked" and not list_outdated(tables, departure):
         return None
     if departure.phase == "returned":
         return departure
@@ -334,7 +348,10 @@ def is_heir_on_trial(tables: ClusterTables, leaver: Service, heir: Service, now_
     assert departure is not None
     if departure.phase in ("stopped", "returned"):
         return False
-    if departure.phase == "serving" or judge_departure(tables, leaver, now_ms) != "failed":
+    judgement = judge_departure(tables, leaver, now_ms)
+    if judgement == "worked" and list_outdated(tables, departure):
+        return False  # The leaving service may stay for weeks.
+    if departure.phase == "serving" or judgement != "failed":
         return True
     # Like an update, the heir is monitored even if another service has failed, because it may need that service.
     monitored_until_ms = departure.handed_over_ms + monitored_ms(heir.spec.update)

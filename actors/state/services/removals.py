@@ -142,6 +142,7 @@ def begin_departure(tables: ClusterTables, change: Change, service: Service, lea
         phase = "serving" if known.phase == "returned" else known.phase
         departure = replace(known, last_index=change.index, phase=phase, displaced={})
     departure = replace(departure, since_ms=tables.clock_ms, obstacles=leaver.obstacles, stays_for=leaver.stays_for)
+    departure = replace(departure, outdated=leaver.outdated)
     if leaver.obstacles and not leaver.stays_for:
         departure = replace(departure, phase="stopped")
         stop_replicas(tables, change, service)

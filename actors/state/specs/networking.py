@@ -35,6 +35,8 @@ class KnownJob(msgspec.Struct, frozen=True, kw_only=True):
     is_completed: bool = False
     ended_ms: int | None = None
     """When its last run ended, in milliseconds since 1970. None while it runs, and 0 if it has never run."""
+    deployed_ms: int = 0
+    """When it was last deployed, likewise. 0 if that is unknown."""
 
 
 class KnownStack(msgspec.Struct, frozen=True, kw_only=True):

@@ -33,7 +33,8 @@ class Leaver(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     name: str
     obstacles: tuple[Obstacle, ...] = ()
     stays_for: tuple[str, ...] = ()
-    """See `Departure`."""
+    outdated: dict[str, int] = {}
+    """See `Departure` for both."""
 
 
 class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
@@ -60,6 +61,9 @@ class Departure(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     stays_for: tuple[str, ...] = ()
     """The services that wait for it to stop. A worker is removed just before the first of them starts. A service with
     `obstacles` stops once no job is running."""
+    outdated: dict[str, int] = {}
+    """The services that may still use it, because their mounted settings were edited while they ran. Each has the ID of
+    the first task that gets the new settings."""
 
     @property
     def keeps_addresses(self) -> bool:

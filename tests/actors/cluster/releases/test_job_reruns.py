@@ -100,6 +100,61 @@ def test_without_a_record_the_job_only_runs_if_it_is_named_alone(shop):
     assert shop.migrations == [1, 1]
 
 
+def describe_files(*mounts, ended_ms=None):
+    return {"job_files": {"migrate": {"mounts": mounts, "ended_ms": ended_ms}}}
+
+
+def mount(digests, key="d" * 12, **fields):
+    return {"key": key, "digests": digests, **fields}
+
+
+def test_a_mount_that_the_previous_release_has_not_read_repeats_no_job(shop):
+    deploy(shop, 1, {FIRST: None}, unread_inputs=["migrate"])
+    plain = mount({FIRST: None}, key="e" * 12, is_plain=True, modified_ms=now_ms(shop))
+    deploy(shop, 2, **describe_files(plain, mount({SECOND: None}, modified_ms=1)))
+    assert "uncertain_jobs" not in deploy(shop, 3, **describe_files(plain, mount({SECOND: None})))
+    assert shop.migrations == [1]
+    deploy(shop, 3, **describe_files(plain, mount({OUTPUT: None})))
+    assert shop.migrations == [1, 1]
+
+
+@pytest.mark.parametrize(("digest", "runs"), [(FIRST, 1), (SECOND, 2)])
+def test_the_digests_of_the_previous_release_are_still_compared(shop, digest, runs):
+    deploy(shop, 1, {FIRST: None})
+    assert "uncertain_jobs" not in deploy(shop, 2, **describe_files(mount({digest: None}, is_plain=True)))
+    assert len(shop.migrations) == runs
+
+
+@pytest.mark.parametrize(("is_newer", "runs"), [(False, 1), (True, 2)])
+@pytest.mark.parametrize("is_written", [False, True])
+@pytest.mark.parametrize("earlier", [{}, describe_files(mount({FIRST: None}, key="e" * 12))], ids=["none", "other"])
+def test_without_digests_a_file_has_to_be_newer_than_the_last_deployment(shop, earlier, is_written, is_newer, runs):
+    deploy(shop, 1, **earlier)
+    modified_ms = now_ms(shop)
+    shop.wait(1)
+    if not is_newer:
+        deploy(shop, 1, **earlier)
+    deploy(shop, 2, **describe_files(mount({SECOND: modified_ms if is_written else None}, modified_ms=modified_ms)))
+    assert len(shop.migrations) == runs
+
+
+def test_without_digests_its_own_output_is_no_new_file(shop):
+    deployed = begin(shop, 1)
+    shop.wait(0.5)
+    written_ms = now_ms(shop)
+    shop.follow(deployed)
+    deploy(shop, 2, **describe_files(mount({OUTPUT: written_ms}, modified_ms=written_ms)))
+    assert shop.migrations == [1]
+
+
+def test_the_engine_knows_better_when_a_job_has_ended(shop):
+    """After a reboot, the leader takes the end for later than it was."""
+    began_ms = now_ms(shop)
+    deploy(shop, 1, **describe_files(mount({FIRST: 0})))
+    deploy(shop, 2, **describe_files(mount({FIRST: 0, SECOND: began_ms}), ended_ms=began_ms - 1))
+    assert shop.migrations == [1, 1]
+
+
 @pytest.mark.parametrize(
     ("release", "fails", "undone"), [(2, False, ""), (2, True, ""), (1, True, ""), (2, True, "migrate")]
 )

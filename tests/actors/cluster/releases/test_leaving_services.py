@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from raftyard.actors.parsing.compose.like_compose import FINDINGS
 from raftyard.actors.requests import (
     ChangeStack,
     DescribePlan,
@@ -13,9 +14,11 @@ from raftyard.actors.requests import (
     DescribeStackDocument,
     RemoveService,
     RemoveStack,
+    RestartService,
     RollBackService,
     RollBackStack,
     StartService,
+    StopService,
 )
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.actors.scenarios import Simulation
@@ -43,6 +46,7 @@ def crashing(service, run_s=0.1):
 class Shop:
     def __init__(self, sim):
         self.sim, self.hosts = sim, sim.hosts.hosts
+        self.findings = {}
         self.seen = []
         """What has run at each moment of the last release, and which services got the clients of port 8080."""
         for host in self.hosts:
@@ -52,7 +56,8 @@ class Shop:
         return self.sim.ask(request, "the request")
 
     def document(self, services):
-        return {"services": services, "volumes": {"data": None}, "x-raftyard": {"like_compose": True}}
+        ours = {"x-raftyard": {"like_compose": True}, FINDINGS: self.findings}
+        return {"services": services, "volumes": {"data": None}} | ours
 
     def deploy(self, **services):
         return self.ask(ChangeStack(stack="shop", body=self.document(services)))
@@ -317,3 +322,121 @@ def test_the_next_leader_completes_the_departure(shop):
     assert shop.listed() == {"web": True, "redis": True, "app": False, "valkey": False}
     shop.wait(40)
     assert (shop.running(), shop.serving()) == ({"app", "valkey"}, {"app"})
+
+
+# -- while another service runs with settings that have been edited
+
+WAITS_FOR_WEB = (
+    "still runs, until shop_web has restarted with its edited settings (to remove it: raftyard restart shop_web)"
+)
+
+
+def rename_store(shop, **services):
+    """Replace redis with valkey, after an edit of the settings that `web` mounts."""
+    shop.release(**{"web": site(), "redis": STORE} | services)
+    shop.findings = {"outdated": ["web"]}
+    verdict = shop.release(**{"web": site(), "valkey": STORE} | services)
+    shop.findings = {}
+    return verdict
+
+
+@pytest.mark.parametrize("shop", [1, 3], indirect=True)
+@pytest.mark.parametrize("web", [site(), site(volumes=["data:/data"])], ids=["start-first", "in place"])
+def test_it_stays_until_the_service_with_edited_settings_has_restarted(shop, web):
+    verdict = rename_store(shop, web=web)
+    assert (verdict["state"], verdict["leaving"]) == ("succeeded", {"shop_redis": WAITS_FOR_WEB})
+    shop.sim.wait(60)
+    [redis] = [one for one in shop.ask(DescribeStack(stack="shop"))["services"] if one["name"] == "shop_redis"]
+    assert redis["running"] and redis["reason"].endswith("after a restart of shop_web")
+
+    shop.follow(shop.ask(RestartService(service="shop_web")))
+    assert shop.listed() == {"web": False, "valkey": False}
+
+
+def test_it_outlasts_a_restart_that_fails(shop):
+    rename_store(shop)
+    [old] = shop.ids("web")
+    shop.ask(RestartService(service="shop_web"))
+    for _ in range(150):
+        shop.wait(0.1)
+        for replica in [one for one in shop.hosts[0].engine._replicas.values() if one.id in shop.ids("web")]:
+            if replica.id != old:
+                shop.hosts[0].engine._end(replica, 1)
+    assert (shop.ids("web"), shop.listed()["redis"]) == ([old], True)
+
+    shop.follow(shop.ask(RestartService(service="shop_web")))
+    assert "redis" not in shop.listed()
+
+
+@pytest.mark.parametrize(
+    ("findings", "image", "stays"),
+    [({}, "web:1", True), ({"outdated": []}, "web:1", False), ({"outdated": ["web"]}, "web:2", False)],
+    ids=["sees no files", "restarted with Docker", "replaces it"],
+)
+def test_the_next_deployment_decides_anew_if_it_can(shop, findings, image, stays):
+    rename_store(shop)
+    shop.findings = findings
+    assert shop.release(web=site(image), valkey=STORE)["state"] == "succeeded"
+    assert ("redis" in shop.listed()) == stays
+
+
+def test_a_stop_lets_it_go_too(shop):
+    rename_store(shop)
+    shop.ask(StopService(service="shop_web"))
+    shop.wait(10)
+    assert shop.running() == {"valkey"}
+
+
+def test_a_rollback_makes_it_a_member_again(shop):
+    rename_store(shop)
+    redis = shop.ids("redis")
+    assert shop.follow(shop.ask(RollBackStack(stack="shop", confirm=True)))["state"] == "succeeded"
+    assert (shop.listed(), shop.ids("redis")) == ({"web": False, "redis": False}, redis)
+
+
+def test_its_visitors_move_meanwhile_and_its_successor_is_not_kept_on_trial(shop):
+    shop.release(proxy=good(), web=site())
+    shop.findings = {"outdated": ["proxy"]}
+    shop.release(proxy=good(), app=site())
+    shop.wait(10)
+    assert (shop.running(), shop.serving()) == ({"proxy", "web", "app"}, {"app"})
+    state = shop.sim.inside.state()
+    leaver, heir = map(state.service_table().known, ("shop_web", "shop_app"))
+    assert not state.is_heir_on_trial(leaver, heir, 10**9)
+
+
+def test_a_worker_does_not_wait_for_a_restart(shop):
+    shop.release(web=site(), worker=good())
+    shop.findings = {"outdated": ["web"]}
+    shop.release(web=site())
+    assert shop.running() == {"web"}
+
+
+def test_it_does_not_make_room_while_it_may_be_used(shop):
+    slots = int(0.6 * sum(node.capacity for node in shop.sim.inside.state().nodes()))
+    store = {"image": "store", "x-raftyard": {"reservations": {"slots": slots}}}
+    shop.release(web=site(), redis=store)
+    shop.findings = {"outdated": ["web"]}
+    shop.deploy(web=site(), valkey=store)
+    shop.wait(15)
+    assert shop.running() == {"web", "redis"}
+
+
+def test_a_deployment_is_refused_if_it_would_have_to_stop_while_it_may_be_used(shop):
+    store = good(volumes=["data:/data"])
+    shop.release(web=site(), redis=store)
+    shop.findings = {"outdated": ["web"]}
+    with pytest.raises(StepFailed, match="shop_redis would have to stop .* the settings of shop_web were edited"):
+        shop.deploy(web=site(), valkey=store)
+    assert shop.listed() == {"web": False, "redis": False}
+    assert shop.release(web=site("web:2"), valkey=store)["state"] == "succeeded"
+
+
+def test_the_plan_names_the_restart(shop):
+    shop.release(web=site(), redis=STORE)
+    shop.findings = {"outdated": ["web"]}
+    document = shop.document({"web": site()})
+    plan = shop.ask(DescribePlan(body={"stack": {"name": "shop", "document": document}}))
+    assert [one["departure"] for one in plan["services"] if one["is_removed"]] == [
+        "keeps running until the release has worked, and shop_web has restarted with its edited settings"
+    ]
