@@ -36,6 +36,8 @@ _SETTINGS_FOLDERS = ("conf", "conf.d", "config", "settings")
 _FIRST_START = "/docker-entrypoint-initdb.d"
 """Databases only read this directory while they have no data, so a restart would change nothing."""
 _LEFTOVERS = ("~", ".swp", ".swx", ".DS_Store", ".git")
+_KERNEL_PLACES = ("/proc/", "/sys/", "/dev/", "/run/", "/var/run/")
+"""Nobody edits these files, and reading them may block."""
 _MAX_ENTRIES = 1_000
 """How many names of a directory with code are searched for settings."""
 
@@ -62,9 +64,8 @@ def note_outdated_services(
     if all(name in described or "pre_start_of" in service["spec"] for name, service in deployed.items()):
         return
     inherited = [bind for service in document["services"] for bind in inherited_binds(document, service)]
-    binds = [bind for bind in (*binds_in(document), *inherited) if not bind.target.startswith(_FIRST_START)]
     lasting = [name for name, service in deployed.items() if service["mode"] in ("replicated", "global")]
-    binds = [bind for bind in binds if bind.service in lasting]
+    binds = [bind for bind in (*binds_in(document), *inherited) if bind.service in lasting]
     if not binds or (engine := find_local_engine(client)) is None:
         return
     states = inspect_running_mounts(client, engine, stack, binds, partial(inspect_any_mount, sources))
@@ -147,6 +148,8 @@ def inspect_mount(bind: Bind, started_s: float) -> MountState | None:
 def inspect_any_mount(sources: Sources, bind: Bind, started_s: float) -> MountState | None:
     """Like `inspect_mount`, but also find the settings at the top of a directory with code, and in its folders of
     settings. A writable directory below the project's root is more likely to hold data."""
+    if f"{bind.source}/".startswith(_KERNEL_PLACES) or bind.target.startswith(_FIRST_START):
+        return None
     source = Path(bind.source)
     is_root = project_folder(sources).is_relative_to(source)
     if not is_root and (state := inspect_mount(bind, started_s)):

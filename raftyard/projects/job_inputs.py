@@ -130,17 +130,25 @@ class _MountReader:
         digests = None if is_root or shared else digest_plain_mount(source)
         is_plain = digests is not None and (len(digests) if jobs else 1) <= room
         if digests is None:
-            named = _list_named_files(self._specs[bind.service]) if is_root or bind.read_only else frozenset()
-            digests = digest_selection(Selection(os.path.realpath(source), frozenset(shared), named, self._own_files))
+            digests = digest_selection(self._select_files(bind, shared))
             digests = self._undate_output(digests, [job for job in jobs if job != bind.service])
 
         return JobMount(
-            key=make_digest(os.fsencode(repr((bind.target, bool(jobs), shared)))),
+            key=make_digest(os.fsencode(repr((bind.target, bind.read_only, bool(jobs), shared)))),
             digests=_date_digests(digests) if jobs else {_merge_digests(digests).text: None},
             # A time in the future is from another clock, and a new owner is no modification.
             modified_ms=max([min(digest.changed_ms, digest.modified_ms) for digest in digests], default=0),
             is_plain=is_plain,
         )
+
+    def _select_files(self, bind: Bind, shared: Sequence[str]) -> Selection:
+        root, is_root = os.path.realpath(bind.source), self._folder.is_relative_to(bind.source)
+        if bind.read_only and not is_root:
+            # It was singled out as input, so a server that mounts more of the project is unlikely to write there.
+            shared = [path for path in shared if Path(path).is_relative_to(root)]
+        # In a writable directory that it shares with a server, a command is more likely to name its output.
+        named = _list_named_files(self._specs[bind.service]) if is_root or bind.read_only else frozenset()
+        return Selection(root, frozenset(shared), named, self._own_files)
 
     def _is_job(self, service: str) -> bool:
         """Check whether a service only writes during deployments."""

@@ -93,6 +93,7 @@ def test_the_root_and_what_services_write_are_left_out(tmp_path: Path) -> None:
         ("src", True, "src/settings.py", True),
         (".", False, "compose.yaml", False),
         (".", False, "views.py", False),
+        ("/proc/version", True, "unused", False),
         ("pgdata", False, "pgdata/postgresql.conf", False),
     ],
 )

@@ -164,6 +164,11 @@ def test_beside_that_data_any_file_counts():
     assert is_noticed(lambda: write("input/rows"), ROOT, "pgdata:/data")
 
 
+def test_so_does_any_file_that_the_job_mounts_for_reading_from_the_root_of_a_server():
+    assert is_noticed(lambda: write("db/rows"), "db:/db:ro", ".:/app")
+    assert not find_mount("db:/db:ro", ".:/app").is_plain
+
+
 @pytest.mark.parametrize(("name", "path", "counts"), [("media", "a.py", True), ("migration", "visits", False)])
 def test_the_name_of_the_project_does_not_matter(monkeypatch, name, path, counts):
     write(f"{name}/compose.yaml")

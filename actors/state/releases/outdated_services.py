@@ -1,7 +1,8 @@
 """Finds the services that may still use a leaving one, because they run with settings that were edited since.
 
 A proxy reads the name of its backend from a mounted file when it starts. Editing that file restarts nothing, so the old
-backend has to stay until the proxy has restarted. Only the client can see files (`projects/edited_settings.py`).
+backend has to stay until the proxy has restarted. Only the client can see files
+(`raftyard/projects/edited_settings.py`).
 """
 
 from __future__ import annotations
