@@ -14,15 +14,14 @@ from __future__ import annotations
 import os
 import re
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from hashlib import sha256
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 from typing import NamedTuple
 
 from raftyard.actors.parsing.compose.like_compose import MAX_INPUTS
-from raftyard.actors.projects.local_content import has_data_name
 from raftyard.actors.units import NS_PER_MS
 
 MAX_BYTES = 8 << 20
@@ -34,11 +33,16 @@ _PACKAGE_FOLDERS = frozenset(["node_modules", "vendor", "venv", "site-packages",
 """The lock files of a project say when these have changed."""
 _LEFTOVERS = ("~", ".log", ".pid", ".pyc", ".tmp", "nohup.out")
 _PROJECT_FILE = re.compile(r"(docker-)?compose\b.*\.ya?ml|README.*")
-_INPUT_ENDINGS = (
-    *(".py", ".rb", ".php", ".js", ".mjs", ".cjs", ".jsx", ".ts", ".tsx", ".vue", ".go", ".rs", ".java", ".kt", ".cs"),
-    *(".ex", ".exs", ".pl", ".sh", ".html", ".css", ".scss", ".md", ".po", ".prisma", ".hcl", ".plan", ".xml"),
-    *(".yaml", ".yml", ".toml", ".sql", ".sql.gz", ".dump", ".csv", ".tsv"),
-    *("package.json", "-lock.json", "yarn.lock", "composer.lock", "Gemfile.lock", "requirements.txt"),
+_INPUT_TYPES = frozenset(
+    [
+        *("py", "rb", "php", "js", "mjs", "cjs", "jsx", "ts", "tsx", "vue", "go", "rs", "java", "kt", "cs", "ex"),
+        *("exs", "pl", "sh", "html", "css", "scss", "md", "po", "prisma", "hcl", "plan", "xml", "yaml", "yml", "toml"),
+        *("sql", "dump", "csv", "tsv"),
+    ]
+)
+_PACKAGE_LISTS = (
+    *("package.json", "package-lock.json", "yarn.lock", "composer.lock", "Gemfile.lock"),
+    *("requirements.txt", "poetry.lock", "uv.lock"),
 )
 _INPUT_FOLDERS = ("migrations", "migration", "migrate", "changelog", "seeds", "seed", "fixtures")
 _OUTPUT_FOLDERS = frozenset(["uploads", "media", "storage", "var", "cache", "tmp", "log", "logs", "exports", "backups"])
@@ -106,9 +110,13 @@ def digest_plain_mount(root: Path) -> list[Digest] | None:
 
 def digest_selection(selection: Selection) -> list[Digest]:
     """Digest each selected file and its directory or, if there are too many, each directory. Raises OSError."""
-    listings = [listing for listing in _walk(selection) if listing.files]
-    if sum(len(listing.files) + 1 for listing in listings) > MAX_INPUTS:
-        return [_digest_listing(listing, selection.root) for listing in listings]
+    walk = (listing for listing in _walk(selection) if listing.files)
+    listings, count = [], 0
+    for listing in walk:
+        listings.append(listing)
+        count += len(listing.files) + 1
+        if count > MAX_INPUTS:  # The rest is never in memory all at once.
+            return [_digest_listing(listing, selection.root) for listing in chain(listings, walk)]
     sizes = [status.st_size for listing in listings for _, status in listing.files]
     may_read = sum(size for size in sizes if size <= MAX_FILE_BYTES) <= MAX_BYTES
     digests = []
@@ -144,7 +152,7 @@ def _walk(selection: Selection) -> Iterator[_Listing]:
     is_shared = any(Path(root).is_relative_to(path) for path in selection.shared)
     if not os.path.isdir(root):
         folder, name = os.path.split(root)
-        if os.path.exists(root) and (not is_shared or _is_input(name, selection)):
+        if os.path.exists(root) and (not is_shared or _select_inputs([name], selection)):
             yield _Listing(folder, [(name, os.stat(root))], None)
         return
     pending = [(root, is_shared)]
@@ -172,38 +180,44 @@ def _list_directory(path: str, selection: Selection, *, is_shared: bool) -> tupl
     """Return the selected files of a directory, and the names of the directories to continue with. Raises OSError."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)  # It spares the kernel the whole path of each file.
     try:
-        with os.scandir(descriptor) as scan:
-            entries = list(scan)
-        folders = [entry.name for entry in entries if entry.is_dir(follow_symlinks=False)]
-        names = {entry.name for entry in entries}.difference(folders)
-        folders = [name for name in folders if name[0] != "." and name not in _PACKAGE_FOLDERS]
+        names: list[str] = []
+        folders: list[str] = []
+        with os.scandir(descriptor) as entries:
+            for entry in entries:
+                (folders if entry.is_dir(follow_symlinks=False) else names).append(entry.name)
         files = []
-        for name in sorted(_select_files(path, names, selection, is_shared=is_shared)):
+        for name in _select_files(path, names, selection, is_shared=is_shared):
             try:
                 files.append((name, os.lstat(name, dir_fd=descriptor)))
             except FileNotFoundError:
                 continue
-        is_complete = len(files) + len(folders) == len(entries) and not is_shared
-        return _Listing(path, files, os.stat(descriptor) if is_complete else None), folders
+        walked = [name for name in folders if name[0] != "." and name not in _PACKAGE_FOLDERS]
+        is_complete = len(files) == len(names) and walked == folders and not is_shared
+        return _Listing(path, files, os.stat(descriptor) if is_complete else None), walked
     finally:
         os.close(descriptor)
 
 
-def _select_files(path: str, names: set[str], selection: Selection, *, is_shared: bool) -> list[str]:
-    """Select the files of a directory that count, by their names alone."""
-    own = [os.path.basename(file) for file in selection.ignored if os.path.dirname(file) == path]
-    if own:
-        names = {name for name in names if name not in own and not _PROJECT_FILE.fullmatch(name)}
+def _select_files(path: str, names: list[str], selection: Selection, *, is_shared: bool) -> list[str]:
+    """Select the files of a directory that count, by their names alone, and sort them."""
     if is_shared:
-        names = {name for name in names if _is_input(name, selection)}
-    if inner := [os.path.basename(file) for file in selection.shared if os.path.dirname(file) == path]:
-        names = {name for name in names if name not in inner or _is_input(name, selection)}
-    return [name for name in names if name[0] != "." and not name.endswith(_LEFTOVERS)]
+        names = _select_inputs(names, selection)
+    elif mounted := _list_names_in(path, selection.shared):
+        written = set(mounted).difference(_select_inputs(mounted, selection))
+        names = [name for name in names if name not in written]
+    if own := _list_names_in(path, selection.ignored):
+        names = [name for name in names if name not in own and not _PROJECT_FILE.fullmatch(name)]
+    return sorted([name for name in names if name[0] != "." and not name.endswith(_LEFTOVERS)])
 
 
-def _is_input(name: str, selection: Selection) -> bool:
-    """Check whether a file that a server could write is more likely to be the user's."""
-    return name.endswith(_INPUT_ENDINGS) or (name in selection.named and not has_data_name(name))
+def _list_names_in(folder: str, paths: Iterable[str]) -> list[str]:
+    return [name for parent, _, name in [path.rpartition(os.sep) for path in paths] if parent == folder]
+
+
+def _select_inputs(names: Sequence[str], selection: Selection) -> list[str]:
+    """Of the files that a server could write, select those that are more likely to be the user's."""
+    named = selection.named.union(_PACKAGE_LISTS)
+    return [name for name in names if name.rpartition(".")[2] in _INPUT_TYPES or name in named]
 
 
 # -- digests

@@ -19,6 +19,7 @@ from raftyard.actors.parsing.compose.restarts import serves
 from raftyard.actors.projects.binds import Bind, binds_in, inherited_binds
 from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.projects.loader import Loaded
+from raftyard.actors.projects.local_content import has_data_name
 from raftyard.actors.projects.server_host import ServerHost
 from raftyard.actors.projects.services import read_specs
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder
@@ -186,9 +187,10 @@ def _overlap(first: Path, second: Path) -> bool:
 
 
 def _list_named_files(spec: ServiceSpec) -> frozenset[str]:
-    """List the words of a command that may be the names of files, unless it redirects its output to them."""
+    """List the words of a command that may name its input. Databases and the targets of redirections do not count."""
     command = " ".join([*(spec.entrypoint or ()), *spec.command])
-    return frozenset(re.findall(r"[\w.+@-]+", re.sub(r"> ?[^\s>]+", " ", command)))
+    words = re.findall(r"[\w.+@-]+", re.sub(r"> ?[^\s>]+", " ", command))
+    return frozenset([word for word in words if not has_data_name(word)])
 
 
 def _date_digests(digests: Sequence[Digest]) -> dict[str, int | None]:
