@@ -74,6 +74,11 @@ def inherited_binds(document: dict[str, Any], service: str, path: tuple[str, ...
                 yield bind._replace(service=service, read_only=bind.read_only or mode == "ro")
 
 
+def list_inherited_binds(document: dict[str, Any]) -> list[Bind]:
+    """List the bind mounts that any service gets through `volumes_from`."""
+    return [bind for service in document["services"] for bind in inherited_binds(document, service)]
+
+
 def listed(service: Any, key: str) -> list[Any]:
     """Return the entries of a service under this key."""
     entries = service.get(key) if isinstance(service, dict) else None

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 from raftyard.actors.parsing.compose.like_compose import FINDINGS
 from raftyard.actors.parsing.compose.profiles import INACTIVE
-from raftyard.actors.projects.binds import Bind, binds_in, inherited_binds
+from raftyard.actors.projects.binds import Bind, binds_in, list_inherited_binds
 from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.projects.local_content import has_data_name
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder
@@ -63,9 +63,8 @@ def note_outdated_services(
     described = {*document["services"], *document.get(INACTIVE, ())}
     if all(name in described or "pre_start_of" in service["spec"] for name, service in deployed.items()):
         return
-    inherited = [bind for service in document["services"] for bind in inherited_binds(document, service)]
     lasting = [name for name, service in deployed.items() if service["mode"] in ("replicated", "global")]
-    binds = [bind for bind in (*binds_in(document), *inherited) if bind.service in lasting]
+    binds = [bind for bind in (*binds_in(document), *list_inherited_binds(document)) if bind.service in lasting]
     if not binds or (engine := find_local_engine(client)) is None:
         return
     states = inspect_running_mounts(client, engine, stack, binds, partial(inspect_any_mount, sources))

@@ -16,7 +16,7 @@ import msgspec
 
 from raftyard.actors.parsing.compose.like_compose import FINDINGS, MAX_INPUTS, JobFiles, JobMount
 from raftyard.actors.parsing.compose.restarts import serves
-from raftyard.actors.projects.binds import Bind, binds_in, inherited_binds
+from raftyard.actors.projects.binds import Bind, binds_in, list_inherited_binds
 from raftyard.actors.projects.errors import ProjectError
 from raftyard.actors.projects.loader import Loaded
 from raftyard.actors.projects.local_content import has_data_name
@@ -51,7 +51,7 @@ def note_job_inputs(
     document = loaded.document
     if choice.names:
         document.setdefault(FINDINGS, {})["named"] = [*choice.names]
-    inherited = [bind for service in document["services"] for bind in inherited_binds(document, service)]
+    inherited = list_inherited_binds(document)
     mounted = loaded.list_project_binds(project_folder(sources))
     in_project = {bind.source for bind in mounted}
     mounted += [bind for bind in inherited if bind.source in in_project]

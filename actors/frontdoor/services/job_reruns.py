@@ -37,13 +37,14 @@ def repeat_jobs(name: str, stack: StackSpec, known: KnownStack) -> tuple[StackSp
     for service, files in _list_job_files(findings).items():
         full_name = f"{name}_{service}"
         job, reruns = known.jobs.get(full_name, KnownJob()), _count_reruns(known, full_name)
-        if job.inputs == _write_record(reruns, files):
+        record = _write_record(reruns, files)
+        if job.inputs == record:
             continue
         if job.ended_ms is not None and files.ended_ms is not None:
             job = replace(job, ended_ms=files.ended_ms)  # Our own clock has stood still while no server ran.
         if _has_new_input(job, reruns, files):
             repeated.append(full_name)
-        elif _read_digests(job.inputs) != _read_digests(_write_record(reruns, files)):
+        elif _read_digests(job.inputs) != _read_digests(record):
             uncertain.append(full_name)
             if job.inputs and job.ended_ms is None:
                 continue  # Its output cannot be told from its input until it has ended.

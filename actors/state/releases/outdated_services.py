@@ -20,19 +20,18 @@ def choose_outdated(
 ) -> dict[str, int]:
     """Return `Departure.outdated` for a deployment, after which the stack has the `kept` services. If its client has
     not `reported` which of them are outdated, the last report still applies."""
-    if reported is not None:
-        outdated = dict.fromkeys(reported, tables.tasks.next_id)
-    elif leaver.departure is not None:
-        outdated = {name: leaver.departure.outdated[name] for name in list_outdated(tables, leaver.departure)}
-    else:
-        outdated = {}
-    staying = {}
-    for name, first_task in outdated.items():
+    if reported is None:
+        departure = leaver.departure
+        if departure is None:
+            return {}
+        return {name: departure.outdated[name] for name in list_outdated(tables, departure)}
+    outdated = {}
+    for name in reported:
         service = tables.services.find(name)
         # The release covers the services that it replaces.
         if name in kept and service is not None and is_same_template(service.spec, kept[name]):
-            staying[name] = first_task
-    return staying
+            outdated[name] = tables.tasks.next_id
+    return outdated
 
 
 def list_outdated(tables: ClusterTables, departure: Departure) -> list[str]:

@@ -380,6 +380,12 @@ def test_the_next_deployment_decides_anew_if_it_can(shop, findings, image, stays
     assert ("redis" in shop.listed()) == stays
 
 
+def test_a_failed_deployment_that_sees_no_files_does_not_end_the_wait(shop):
+    rename_store(shop)
+    assert shop.release(web=crashing(site()), valkey=STORE)["state"] == "failed"
+    assert shop.release(web=site(), valkey=STORE)["leaving"] == {"shop_redis": WAITS_FOR_WEB}
+
+
 def test_a_stop_lets_it_go_too(shop):
     rename_store(shop)
     shop.ask(StopService(service="shop_web"))
