@@ -215,7 +215,7 @@ def _list_names_in(folder: str, paths: Iterable[str]) -> list[str]:
 
 
 def _select_inputs(names: Sequence[str], selection: Selection) -> list[str]:
-    """Of the files that a server could write, select those that are more likely to be the user's."""
+    """Select the files that are likely to come from the user, although a server could write them."""
     named = selection.named.union(_PACKAGE_LISTS)
     return [name for name in names if name.rpartition(".")[2] in _INPUT_TYPES or name in named]
 
