@@ -48,6 +48,8 @@ def _volume_faults(spec: ServiceSpec) -> Iterator[InvalidCall]:
         if mount.type == "bind":
             why = f"standbys cannot use {mount.source}, a directory of one host"
             yield InvalidCall("$.volumes", why, f"keep the data in a named volume, {example}, or mount it read-only")
+        if mount.subpath:
+            yield InvalidCall("$.volumes", "standbys copy a whole volume, so it cannot have a subpath", "remove that")
     if not mounts:
         yield InvalidCall("$.volumes", "standbys need a local named volume for the data", f"add one, {example}")
     elif len(mounts) > 1:

@@ -15,7 +15,7 @@ from typing import Any
 
 import msgspec
 
-from ..parsing.compose.pre_start import omit_inherited
+from ..parsing.compose.pre_start import list_steps, omit_inherited
 from ..parsing.compose.profiles import INACTIVE, NONE_ENABLED, record_choice
 from ..parsing.printable import printable
 from ..storage.text_files import decoded
@@ -140,6 +140,7 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     warnings += tuple(notes_on_included_extensions(sources))
     _restore_required_paths(document, command, sources)
     omit_inherited(document)
+    _omit_label_files(document)
     record_choice(document, _services_of_all_profiles(command, sources, stack))
     values = _values(command, sources, stack, variables_in(document))
     if missing := tuple(name for name, value in values.items() if value is None):
@@ -152,6 +153,13 @@ def _load(command: tuple[str, ...], sources: Sources, stack: str) -> Loaded:
     written = _with_written_paths(command, sources, stack) if binds_in(document) else None
     relative = relative_sources(document, written, project_folder(sources))
     return Loaded(document=document, warnings=warnings, relative=relative, unset=unset, copied=copied)
+
+
+def _omit_label_files(document: dict[str, Any]) -> None:
+    """Remove `label_file`, which Compose prints although it has already added the labels."""
+    for service in document["services"].values():
+        for part in (service, *list_steps(service)):
+            part.pop("label_file", None)
 
 
 def _restore_required_paths(document: dict[str, Any], command: tuple[str, ...], sources: Sources) -> None:

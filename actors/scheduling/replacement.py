@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ..state.specs.network_limits import find_toggled_network
 from ..state.specs.replacements import CAUTIOUS, Order, Replacement
-from ..state.specs.service import ServiceSpec, has_docker_networks
+from ..state.specs.service import ServiceSpec, has_docker_networks, has_fixed_address
 from ..state.specs.service_data import DataPlace, ServiceData, describe_data
 from ..state.specs.volumes import Owner, is_written_alone
 from ..state.tables.services import Service
@@ -105,9 +105,8 @@ def _why_not_beside_predecessor(spec: ServiceSpec) -> str:
     for port in spec.ports:
         if port.mode == "host" and port.published:
             return f"it has port {port.published} of its host"
-    for network in spec.networks.values():
-        if network.ipv4_address or network.ipv6_address:
-            return "it has a fixed address"
+    if has_fixed_address(spec):
+        return "it has a fixed address"
     if spec.container_name:
         return f"it has the fixed name {spec.container_name}"
     if spec.replicas == 1 and spec.hostname and "{{" not in spec.hostname:

@@ -13,6 +13,7 @@ from raftyard.actors.runtimes.containers.compose_containers import (
     ComposeContainer,
     project_filter,
 )
+from raftyard.actors.runtimes.containers.endpoints import read_endpoint
 from raftyard.api.calling.polling import wait_until
 from raftyard.projects.local_engine import LocalEngine
 from raftyard.projects.ordering import find_dependents, run_in_order
@@ -131,15 +132,7 @@ class ComposeProject:
             check_duplicate=True,
         )
         for id, endpoint in self._find_endpoints(name).items():
-            addresses = endpoint.get("IPAMConfig") or {}
-            docker.connect_container_to_network(
-                id,
-                name,
-                aliases=endpoint.get("Aliases"),
-                links=[tuple(link.split(":")) for link in endpoint.get("Links") or ()] or None,
-                ipv4_address=addresses.get("IPv4Address"),
-                ipv6_address=addresses.get("IPv6Address"),
-            )
+            docker.connect_endpoint(id, name, read_endpoint(endpoint))
 
     def _find_endpoints(self, network: str) -> dict[str, Any]:
         """Return the settings that containers had in a network, by their IDs."""

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from raftyard.actors.errors import InvalidRequest
-from raftyard.actors.parsing.compose.extensions import describe_wrong_extensions, is_wrong_extension
-from raftyard.actors.parsing.compose.jobs import JOBS
+from raftyard.actors.parsing.compose.extensions import is_wrong_extension
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.lines import located
 from raftyard.actors.projects.sources import Sources
@@ -20,12 +18,7 @@ from ..wrapping import echo_wrapped
 if TYPE_CHECKING:
     from raftyard.actors.responses import StackWarning
 
-_OF_SERVICE = re.compile(r"services\.(?P<service>[^.]+)\.(?P<key>.+?)(?:\[\d+\].*)?", re.DOTALL)
 _MAX_SHOWN = 20
-_EXPLAINED = (".docker_networks", ".labels", ".ports")
-"""The keys that decide who reaches a service."""
-_OF_ROUTERS = "traefik.http.routers."
-"""The prefix of Traefik's router labels, which can leave a service without a domain."""
 
 
 @contextmanager
@@ -42,32 +35,14 @@ def echo_note(note: str) -> None:
 
 
 def echo_warnings(warnings: list[StackWarning], label: str, tell: Callable[[str], None] = echo_note) -> None:
-    """Print each invalid `x-raftyard` entry with its reason. The other warnings are passed to `tell`, most of them
-    combined in one line."""
-    messages = [(warning["path"], warning["message"]) for warning in warnings]
-    for line in describe_wrong_extensions(messages)[:_MAX_SHOWN]:
-        echo_note(f"{label}: {printable(line)}")
-    for path, why in messages:
-        if _is_explained(path):
-            tell(printable(f"{label}: {path.removeprefix('$.')} is {why}"))
-    unexplained = [warning for warning in warnings if not _is_explained(warning["path"])]
-    if others := [warning for warning in unexplained if not is_wrong_extension(warning["path"])]:
-        tell(printable(_describe_warnings(others, label)))
-
-
-def _is_explained(path: str) -> bool:
-    return path.endswith(_EXPLAINED) or path.startswith(JOBS) or _OF_ROUTERS in path
-
-
-def _describe_warnings(warnings: list[StackWarning], label: str) -> str:
-    """Return one line that lists everything in the files that has no effect. `--json` includes the reasons."""
-    places: dict[str, list[str]] = {}
-    for warning in warnings:
-        path = warning["path"].removeprefix("$.")
-        if of_service := _OF_SERVICE.fullmatch(path):
-            places.setdefault(of_service["key"], []).append(of_service["service"])
+    """Print the whole path and the reason of each part of a file that has no effect. An invalid `x-raftyard` is always
+    printed, and the other lines are passed to `tell`."""
+    in_order = sorted(warnings, key=lambda warning: not is_wrong_extension(warning["path"]))
+    for warning in in_order[:_MAX_SHOWN]:
+        line = printable(f"{label}: {warning['path'].removeprefix('$.')} is {warning['message']}")
+        if is_wrong_extension(warning["path"]):
+            echo_note(line)
         else:
-            places.setdefault(path, [])
-    keys = [f"{key} ({', '.join(dict.fromkeys(names))})" if names else key for key, names in places.items()]
-    more = f" and {len(keys) - _MAX_SHOWN} more" if len(keys) > _MAX_SHOWN else ""
-    return f"{label}: ignored: {', '.join(keys[:_MAX_SHOWN])}{more}"
+            tell(line)
+    if len(warnings) > _MAX_SHOWN:
+        tell(printable(f"{label}: {len(warnings) - _MAX_SHOWN} more keys are ignored; `--json` lists them"))

@@ -1,18 +1,28 @@
-"""The twin test for a project with many settings: after a takeover, Docker describes it as it did under Compose.
+"""The twin tests for projects with many settings: Docker describes them as it does under Compose.
+
+The files in `support/twin_keys` have each key of Compose's schema that `support/compose_keys.py` does not list.
 
 bash .ci/long twin
 """
 
 from __future__ import annotations
 
+import json
+import re
+import shutil
+from collections.abc import Iterator
 from contextlib import closing
+from functools import partial
 from pathlib import Path
+from shlex import quote
 
 import pytest
+from compose_keys import DIFFERENCES, TWIN_FILES
 from docker_facts import list_surprises, read_facts
-from twin_project import TwinProject, TwinServer
+from twin_project import PATIENCE_S, TwinProject, TwinServer, server as server
+from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.release("twin"), pytest.mark.compose, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.timeout(600)]
 
 FILE = """
 x-base: &base {image: "busybox:1", command: sleep 1d, stop_signal: SIGKILL, restart: unless-stopped}
@@ -65,6 +75,7 @@ volumes:
 """
 
 
+@pytest.mark.release("twin")
 def test_docker_says_the_same_after_a_takeover_and_a_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PUBLISH_HOST", "0.0.0.0")  # As on an installed host.
     with closing(TwinServer(tmp_path / "server")) as server:
@@ -83,3 +94,108 @@ def test_docker_says_the_same_after_a_takeover_and_a_release(tmp_path: Path, mon
             shop.up("--force-recreate web bridged")
             assert list_surprises(before, read_facts(shop)) == {}
         shop.run("docker network rm outside")
+
+
+LOOK_INSIDE = """
+ip -o link | grep -o '^[0-9]*: [a-z0-9]*\\|ether 02:00:00:00:00:..' | cut -d' ' -f2 | sort
+ip route | grep -c 'default via 172.29.8.1 '
+grep -E ' /(run|scratch|flat|public|uploads) ' /proc/mounts | cut -d' ' -f2- | sort
+ls /usr /uploads
+cat /proc/self/oom_score_adj /etc/hook /etc/motto /colour /settings /run/secrets/*
+stat -c '%n %u %g %a' /etc/motto /colour /run/secrets/colour
+"""
+"""Prints what Docker does not describe, or describes in several notations."""
+CHOSEN_BY_DOCKER = (
+    r"\.Mounts\[/cache\]\.(Name|Source)$",
+    r"(default|back|shop_front)\.(IPAM\.Config|Gateway$)",
+)
+"""The name of an anonymous volume, and the addresses of networks without a subnet."""
+
+
+@pytest.fixture
+def shop(server: TwinServer, tmp_path: Path) -> Iterator[TwinProject]:
+    """The project with all keys, and the external network and volume that it needs."""
+    disk = next(path for path in sorted(Path("/dev").iterdir()) if path.is_block_device())
+    variables = {"DISK": str(disk), "WEB_PORT": str(server.port + 20), "COLOUR": "red"}
+    folder = shutil.copytree(TWIN_FILES, tmp_path / "shop")
+    (folder / "public").mkdir()
+    project = TwinProject("raftyard", folder, server.environment | variables)
+    project.run("docker network create shop-outside")
+    project.run("docker run --rm --network none -v shop-outside:/data busybox:1 mkdir -p /data/uploads/photos")
+    yield project
+    project.close()
+    project.run("docker network rm shop-outside")
+    project.run("docker volume rm shop-outside")
+
+
+def observe(shop: TwinProject) -> dict[str, object]:
+    """Return what Docker says about the project, and what its containers see."""
+    facts = read_facts(shop)
+    for name in shop.run("docker ps -f label=com.docker.compose.project=shop --format {{.Names}}").split():
+        facts[f"{name} sees"] = shop.start(f"docker exec {name} sh -c {quote(LOOK_INSIDE)}").communicate()[0]
+    return facts
+
+
+def compare_deployments(shop: TwinProject) -> dict[str, tuple[object, object]]:
+    """Deploy the project from scratch with each program, and return the differences that are not intended."""
+    shop.run("docker compose up -d --wait")
+    under_compose = observe(shop)
+    shop.run("docker compose down --volumes --timeout 0")
+    output = shop.run("raftyard up --wait --yes")
+    assert "ignored" not in output
+    intended = [difference.facts for difference in DIFFERENCES if difference.facts]
+    return list_surprises(under_compose, observe(shop), *intended, *CHOSEN_BY_DOCKER)
+
+
+@pytest.mark.image_store
+def test_the_keys_of_the_schema_give_the_same_containers_mounts_and_networks(shop: TwinProject) -> None:
+    assert compare_deployments(shop) == {}
+
+
+@pytest.mark.image_store
+@pytest.mark.release("twin")
+def test_the_newest_keys_are_equal_or_refused_before_a_container_stops(shop: TwinProject) -> None:
+    file = (shop.folder / "newest.yaml").read_text()
+    version = shop.run("docker version --format {{.Server.Version}}")
+    if tuple(map(int, re.findall(r"\d+", version)[:2])) >= (28, 1):
+        shop.write(file)
+        assert compare_deployments(shop) == {}
+        return
+    shop.write(re.sub("interface_name: lan0, |subpath: uploads|recursive: readonly", "", file))
+    shop.up()
+    assert "`networks.gw_priority` needs Docker 28" in shop.start("raftyard status").communicate()[0]
+    before = shop.inspect("shop-recent-1")["State"]
+
+    shop.write(file)
+
+    assert "needs Docker" in shop.run("raftyard up --wait --yes", code=1)
+    assert shop.inspect("shop-recent-1")["State"]["Pid"] == before["Pid"]
+
+
+@pytest.mark.image_store
+@pytest.mark.release("twin")
+def test_keys_for_special_hardware_get_the_same_container_or_the_same_refusal(shop: TwinProject) -> None:
+    shop.write((shop.folder / "hardware.yaml").read_text())
+    refusals, settings = {}, {}
+    for service in shop.run("docker compose config --services").split():
+        output = shop.start(f"docker compose create {service}").communicate()[0]
+        if refused := re.search("Error response from daemon: (.*)", output):
+            refusals[service] = refused[1].strip()
+        else:
+            settings[service] = read_hardware(shop, service)
+    shop.run("docker compose down")
+
+    shop.run("raftyard up --no-wait --yes")
+
+    assert {service: until(partial(read_hardware, shop, service), PATIENCE_S) for service in settings} == settings
+    for refusal in refusals.values():
+        until(lambda refusal=refusal: refusal in shop.run("raftyard ps --json"), PATIENCE_S)
+
+
+def read_hardware(shop: TwinProject, service: str) -> dict[str, object]:
+    """Return the settings of a service's container that concern hardware. Empty while there is no container."""
+    config = shop.inspect(f"shop-{service}-1").get("HostConfig", {})
+    hardware = {name: config[name] or None for name in config if re.match("Blkio|CpuReal|StorageOpt|Priv", name)}
+    if requests := config.get("DeviceRequests"):
+        hardware["DeviceRequests"] = sorted(json.dumps({key: part or None for key, part in request.items()}) for request in requests)
+    return hardware

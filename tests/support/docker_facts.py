@@ -34,10 +34,10 @@ def read_facts(project) -> dict[str, object]:
     return {path: value for path, value in facts.items() if not INCIDENTAL.search(path)}
 
 
-def list_surprises(before: dict[str, object], after: dict[str, object]) -> dict[str, tuple[object, object]]:
-    """Return the differences that the manual does not list."""
+def list_surprises(before: dict[str, object], after: dict[str, object], *more: str) -> dict[str, tuple[object, object]]:
+    """Return the differences that the manual does not list, and that match none of the patterns in `more`."""
     changed = [path for path in before | after if before.get(path) != after.get(path)]
-    intended = re.compile("|".join(INTENDED.values()))
+    intended = re.compile("|".join([*INTENDED.values(), *more]))
     return {path: (before.get(path), after.get(path)) for path in changed if not intended.search(path)}
 
 

@@ -57,7 +57,7 @@ class WebPorts(Part):
             if stack in (by.stacks or ()):
                 self._refuse_new_domains(settled.services, owner)
             if owner.is_away and settled.services != read.services:
-                why = f"Traefik labels do not become domains, because {owner.problem}"
+                why = f"read without the domains in its Traefik labels, because {owner.problem}"
                 settled = replace(settled, ignored=(*settled.ignored, ("$.services", why)))
             return settled, owner
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..errors import InvalidCall
+from .devices import read_requests
 from .notes import Draft, Notes
 from .values import items, kind_of, mib, milli, number, pairs, plain, seconds, text, whole
 
@@ -51,9 +52,9 @@ def read_deploy(service: dict[str, Any], draft: Draft, notes: Notes) -> None:
             case "update_config" | "rollback_config":
                 _update(key, value, at, draft, notes)
     if service.get("memswap_limit") is not None:
-        _swap(service["memswap_limit"], draft, notes)
+        _swap(service["memswap_limit"], draft)
     if service.get("gpus") is not None:
-        draft.put("reservations.gpus", "gpus", _gpus(service["gpus"], f"{path}.gpus", notes))
+        read_requests(service["gpus"], "gpus", draft, notes)
     _restart(service.get("restart"), deploy.get("restart_policy"), draft, notes)
 
 
@@ -68,14 +69,14 @@ def _limits(service: dict[str, Any], draft: Draft) -> None:
             draft.put(field, key, read(service[key], f"{draft.path}.{key}"))
 
 
-def _swap(value: object, draft: Draft, notes: Notes) -> None:
+def _swap(value: object, draft: Draft) -> None:
     """Read `memswap_limit`, the limit for memory and swap together. The memory limit must have been read first. -1
     means no limit."""
     path = f"{draft.path}.memswap_limit"
     total = -1 if value in (-1, "-1") else mib(value, path)
     if total > 0 and not 0 < (draft.get("limits.memory_mib") or 0) <= total:
-        notes.ignore(path, "it includes the memory, so it needs a mem_limit that is not larger")
-    elif total:
+        raise InvalidCall(path, "this limit includes the memory", "set a mem_limit that is not larger")
+    if total:
         draft.put("limits.memory_swap_mib", "memswap_limit", total)
 
 
@@ -100,36 +101,10 @@ def _resources(given: object, path: str, draft: Draft, notes: Notes) -> None:
                 case "pids":
                     draft.put("limits.pids", f"{where}.pids", _pids(value, f"{at}.pids"))
                 case "devices":
-                    draft.put("reservations.gpus", f"{where}.devices", _gpus(value, f"{at}.devices", notes))
+                    read_requests(value, f"{where}.devices", draft, notes)
                 case _:
                     custom = _generic(value, f"{at}.generic_resources", notes)
                     draft.put("reservations.custom", f"{where}.generic_resources", custom)
-
-
-def _gpus(given: object, path: str, notes: Notes) -> int:
-    """Read the number of GPUs from `[{"capabilities": ["gpu"], "count": 2}]`, or from `all`."""
-    if given == "all":
-        given = [{"count": "all"}]
-    count = 0
-    for i, device in enumerate(items(given, path)):
-        at = f"{path}[{i}]"
-        known = ("capabilities", "count", "device_ids", "driver")
-        wanted = notes.keys(device, at, known, {"options": "devices have no options here"})
-        if "gpu" not in items(wanted.get("capabilities") or ["gpu"], f"{at}.capabilities"):
-            notes.ignore(at, "only devices with the capability gpu are reserved")
-            continue
-        if wanted.get("driver") not in (None, "", "nvidia"):
-            notes.ignore(f"{at}.driver", "replicas get the GPUs of their node")
-        ids = wanted.get("device_ids")
-        if ids:
-            notes.ignore(f"{at}.device_ids", "which GPUs a replica gets is decided when it is placed")
-            count += len(items(ids, f"{at}.device_ids"))
-        elif wanted.get("count", -1) in ("all", -1):
-            notes.ignore(f"{at}.count", "a replica gets one GPU; write a number to reserve more")
-            count += 1
-        else:
-            count += whole(wanted["count"], f"{at}.count")
-    return count
 
 
 def _generic(given: object, path: str, notes: Notes) -> dict[str, int]:

@@ -1,9 +1,9 @@
 """Converts the Compose document of a stack to the specs of its services.
 
 The document is either the output of `docker compose config`, or was written for the REST API with Compose's short
-forms. Keys that correspond to a field of the spec take effect. Keys that only tune a container are ignored and
-listed. Keys without which the service would not work as intended are rejected, and so are unknown ones. `x-raftyard`
-in a service contains fields of a spec that Compose does not have.
+forms. Keys that correspond to a field of the spec take effect, and the others are refused, as are unknown keys.
+`docs/compose-keys.md` lists the exceptions. `x-raftyard` in a service contains fields of a spec that Compose does not
+have.
 
 `deploy.py`, `mounts.py`, `network.py` and `relations.py` read the larger parts,
 `values.py` reads single values, and `notes.py` contains what they share.
@@ -30,9 +30,11 @@ from . import (
     domains as compose_domains,
     mounts as compose_mounts,
     network as compose_network,
+    pulls as compose_pulls,
     relations as compose_relations,
 )
 from .copies import read_copies
+from .devices import read_block_io, read_devices
 from .extensions import OURS, check_misplaced_keys
 from .jobs import leave_out_jobs
 from .like_compose import COMPOSE_LABELS, read_compose_labels, read_likeness
@@ -52,11 +54,14 @@ from .values import (
     command,
     items,
     kind_of,
+    mac_address,
     mib,
     optional_pairs,
     pairs,
     plain,
     seconds,
+    signed,
+    sorted_pairs,
     text,
     texts,
     whole,
@@ -261,6 +266,7 @@ class _Reader:
             if service.get(key) is not None:
                 draft.put(field, key, read(service[key], f"{path}.{key}"))
         compose_deploy.read_deploy(service, draft, self.notes)
+        compose_pulls.read_pull_policy(service, draft)
         compose_mounts.read_mounts(service, draft, self.notes, self._shared)
         compose_network.read_network(service, draft, self.notes, self._shared, aliases, self.networking)
         for key, special in _SPECIAL.items():
@@ -268,8 +274,8 @@ class _Reader:
                 special(service[key], draft, self.notes)
         for variable, value in (draft.get("env") or {}).items():
             if isinstance(value, str) and is_unsupported(value):
-                why = "of Swarm's templates, only plain placeholders are replaced, so this one is passed on as it is"
-                self.notes.ignore(f"{path}.environment.{variable}", why)
+                outcome = "passed on unchanged: of Swarm's templates, only plain placeholders are replaced"
+                self.notes.add(f"{path}.environment.{variable}", outcome)
         return draft
 
 
@@ -295,15 +301,13 @@ def _healthcheck(given: object, draft: Draft, notes: Notes) -> None:
     if wanted.get("disable") or words == ["NONE"]:
         draft.put("healthcheck", "healthcheck", {"disable": True})
         return
-    if not words:
-        if any(wanted.get(key) for key in ("retries", *times)):
-            notes.ignore(path, "the times only apply to a check in the file, not to the image's check")
-        return
-    check: dict[str, Any] = {"test": words}
-    check |= {f"{key}_s": seconds(wanted[key], f"{path}.{key}") for key in times if wanted.get(key)}
+    check: dict[str, Any] = {f"{key}_s": seconds(wanted[key], f"{path}.{key}") for key in times if wanted.get(key)}
     if wanted.get("retries"):
         check["retries"] = whole(wanted["retries"], f"{path}.retries")
-    draft.put("healthcheck", "healthcheck", check)
+    if words:
+        draft.put("healthcheck", "healthcheck", {"test": words} | check)
+    elif check:
+        draft.put("engine_options.check_times", "healthcheck", check)
 
 
 def _ulimits(given: object, draft: Draft, notes: Notes) -> None:
@@ -323,23 +327,6 @@ def _limit(value: object, path: str) -> int:
     return -1 if value in ("-1", "unlimited") else whole(value, path)
 
 
-def _devices(given: object, draft: Draft, notes: Notes) -> None:
-    """Read devices, given as `/dev/dri`, `/dev/a:/dev/b:rw` or in the long form, and convert them to the complete
-    notation."""
-    devices = []
-    for i, device in enumerate(items(given, f"{draft.path}.devices")):
-        at = f"{draft.path}.devices[{i}]"
-        if isinstance(device, Mapping):
-            wanted = notes.keys(device, at, ("source", "target", "permissions"))
-            source, target, access = (wanted.get(key) for key in ("source", "target", "permissions"))
-        else:
-            source, *rest = text(device, at).split(":")
-            access = rest.pop() if rest and not rest[-1].startswith("/") else None
-            target = rest[0] if rest else None
-        devices.append(f"{text(source, at)}:{target or source}:{access or 'rwm'}")
-    draft.put("devices", "devices", devices)
-
-
 def _platform(given: object, draft: Draft, notes: Notes) -> None:
     """Read a platform such as `linux/amd64`. Variants such as `linux/arm/v7` are not distinguished."""
     platform = text(given, f"{draft.path}.platform")
@@ -351,12 +338,9 @@ def _platform(given: object, draft: Draft, notes: Notes) -> None:
     draft.put("engine_options.platform", "platform", platform)
 
 
-def _pull_policy(given: object, draft: Draft, notes: Notes) -> None:
-    policy = text(given, f"{draft.path}.pull_policy")
-    if policy in ("always", "never", "missing"):
-        draft.put("pull_policy", "pull_policy", policy)
-    elif policy not in ("if_not_present", "build"):
-        notes.ignore(f"{draft.path}.pull_policy", "images are pulled when a service is deployed, not on a schedule")
+def _isolation(given: object, draft: Draft, notes: Notes) -> None:
+    if given not in ("", "default"):
+        raise InvalidCall(f"{draft.path}.isolation", "only Windows has other kinds of isolation", "remove it")
 
 
 def _environment(value: object, draft: Draft, notes: Notes) -> None:
@@ -409,10 +393,11 @@ _SPECIAL: dict[str, Callable[[object, Draft, Notes], None]] = {
     "healthcheck": _healthcheck,
     "ulimits": _ulimits,
     "logging": read_logging,
-    "devices": _devices,
+    "devices": read_devices,
+    "blkio_config": read_block_io,
+    "isolation": _isolation,
     "environment": _environment,
     "platform": _platform,
-    "pull_policy": _pull_policy,
 }
 
 
@@ -447,6 +432,18 @@ _PLAIN: dict[str, tuple[str, Callable[[object, str], Any]]] = {
     "userns_mode": ("engine_options.userns_mode", text),
     "uts": ("engine_options.uts", text),
     "device_cgroup_rules": ("engine_options.device_cgroup_rules", texts),
+    "annotations": ("engine_options.annotations", sorted_pairs),
+    "cgroup_parent": ("engine_options.cgroup_parent", text),
+    "cpu_period": ("engine_options.cpu_period", whole),
+    "cpu_quota": ("engine_options.cpu_quota", signed),
+    "cpu_rt_period": ("engine_options.cpu_rt_period", whole),
+    "cpu_rt_runtime": ("engine_options.cpu_rt_runtime", signed),
+    "cpu_shares": ("engine_options.cpu_shares", whole),
+    "mac_address": ("engine_options.mac_address", mac_address),
+    "mem_swappiness": ("engine_options.mem_swappiness", whole),
+    "oom_kill_disable": ("engine_options.oom_kill_disable", boolean),
+    "oom_score_adj": ("engine_options.oom_score_adj", signed),
+    "storage_opt": ("engine_options.storage_opt", sorted_pairs),
 }
 
 _REFUSED = {
@@ -457,28 +454,9 @@ _REFUSED = {
 }
 _KNOWN = (
     *("build", "pre_start", OURS, *_PLAIN, *_SPECIAL, *_REFUSED, *compose_relations.KEYS),
-    *(*compose_deploy.KEYS, *compose_mounts.KEYS, *compose_network.KEYS),
+    *(*compose_deploy.KEYS, *compose_mounts.KEYS, *compose_network.KEYS, *compose_pulls.KEYS),
 )
-_NO_TUNING = "the engine's default applies"
-_IGNORED = dict.fromkeys(
-    "blkio_config cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime "
-    "cpu_shares isolation mac_address mem_swappiness "
-    "oom_kill_disable oom_score_adj storage_opt use_api_socket".split(),
-    _NO_TUNING,
-) | dict.fromkeys(("attach", "develop"), "")
+_IGNORED = dict.fromkeys(("attach", "develop", "cpu_count", "cpu_percent"), "")
 _IGNORED |= {"profiles": 'the service starts anyway; to apply profiles, send {"document": …, "profiles": […]}'}
-_IGNORED |= {"pull_refresh_after": "images are pulled when a service is deployed, not on a schedule"}
-_IGNORED |= {"annotations": "containers have no annotations here"}
 _IGNORED |= dict.fromkeys(("env_file", "extends", "label_file"), "only Docker Compose reads other files")
-"""Keys without effect. An empty reason means that nobody expects an effect."""
-
-
-def service_keys() -> dict[str, tuple[str, ...]]:
-    """Return the keys of a service by their status, for the reference page."""
-    by_compose = ("env_file", "extends", "label_file", "profiles")
-    return {
-        "supported": tuple([key for key in _KNOWN if key not in _REFUSED]),
-        "resolved by Docker Compose": by_compose,
-        "ignored": tuple([key for key in _IGNORED if key not in by_compose]),
-        "rejected": tuple(_REFUSED),
-    }
+"""Keys without effect. An empty reason means that it has none under `docker compose up -d` on Linux either."""

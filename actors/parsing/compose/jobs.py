@@ -9,7 +9,6 @@ from ..errors import InvalidCall
 from .notes import Notes
 from .values import kind_of
 
-JOBS = "$.jobs."
 """The prefix of the paths in warnings about jobs."""
 _ON_SCHEDULE = 'move it to services, with x-raftyard: {mode: cron, schedule: "…"} instead of triggers'
 _ON_REQUEST = "move it to services, with scale: 0 instead of triggers, and start it with `raftyard run`"
@@ -26,7 +25,7 @@ def leave_out_jobs(jobs: object, services: Mapping[str, Mapping[str, Any]], note
                 equivalent = _ON_SCHEDULE
             case _:
                 equivalent = _ON_REQUEST
-        notes.ignored.append((f"{JOBS}{str(name)[:100]}", f"not deployed: {equivalent}"))
+        notes.add(f"$.jobs.{str(name)[:100]}", f"not deployed: {equivalent}")
     for name, service in services.items():
         dependencies = service.get("depends_on")
         if not isinstance(dependencies, Mapping | list | tuple):

@@ -7,8 +7,9 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ...state.specs.containers import AS_VOLUME, BIND_OPTIONS, NO_CREATE, SELINUX_LABELS
+from ...state.specs.containers import AS_VOLUME, BIND_OPTIONS, NO_COPY, NO_CREATE, SELINUX_LABELS
 from ...state.specs.credentials import HIDDEN
+from ..containers import subpath_faults
 from ..errors import InvalidCall
 from ..expansion import SizeLimit
 from .copies import refuse_copies_in
@@ -24,15 +25,16 @@ from .values import (
     mib,
     pairs,
     plain,
+    sorted_pairs,
     text,
     texts,
     whole,
 )
 
-KEYS = ("volumes", "tmpfs", "secrets", "configs")
+KEYS = ("volumes", "tmpfs", "secrets", "configs", "use_api_socket")
 _LONG_FORM = ("type", "source", "target", "read_only", "volume", "bind", "tmpfs", "image", OURS)
-_VOLUME = ("name", "external", "driver", "driver_opts", OURS)
-_NO_LABELS = {"labels": "volumes have no labels here"}
+_VOLUME = ("name", "external", "driver", "driver_opts", "labels", OURS)
+_API_SOCKET = "/var/run/docker.sock"
 _BOUND_OPTIONS = ("", "bind", "rbind", "ro", "rw", "defaults")
 """What `o` can contain in a volume that stands for a directory."""
 _SHORT_OPTIONS = ("ro", "rw", "nocopy", "cached", "delegated", "consistent", *BIND_OPTIONS)
@@ -95,15 +97,28 @@ def read_mounts(service: dict[str, Any], draft: Draft, notes: Notes, shared: Sha
     ]
     for i, place in enumerate(texts(service.get("tmpfs"), f"{draft.path}.tmpfs")):
         mounts.append(_tmpfs(place, f"{draft.path}.tmpfs[{i}]"))
-    if mounts:
-        # The last one takes precedence, as when a file is merged with its override.
-        by_target = {mount["target"]: mount for mount in mounts}
-        draft.put("volumes", "volumes", list(by_target.values()))
+    if boolean(service.get("use_api_socket") or False, f"{draft.path}.use_api_socket"):
+        mounts.insert(0, {"type": "bind", "source": _API_SOCKET, "target": _API_SOCKET, "options": NO_CREATE})
     for kind in ("secrets", "configs"):
         given = items(service.get(kind) or [], f"{draft.path}.{kind}")
         if given:
             files = [_file(file, f"{draft.path}.{kind}[{i}]", kind, notes, shared) for i, file in enumerate(given)]
             draft.put(kind, kind, files)
+    if mounts:
+        # The last one takes precedence, as when a file is merged with its override.
+        by_target = {mount["target"]: _protect_tmpfs(mount, draft) for mount in mounts}
+        draft.put("volumes", "volumes", list(by_target.values()))
+
+
+def _protect_tmpfs(mount: dict[str, Any], draft: Draft) -> dict[str, Any]:
+    """Add the option `ro` to a read-only tmpfs, unless it only holds secrets and configs. The option replaces the
+    containers of earlier releases, whose tmpfs was writable although their spec has `read_only`."""
+    if mount.get("type") != "tmpfs" or not mount.get("read_only"):
+        return mount
+    files = [*(draft.get("secrets") or ()), *(draft.get("configs") or ())]
+    if any(file["target"].startswith(f"{mount['target']}/") for file in files):
+        return mount
+    return mount | {"options": ",".join(filter(None, ("ro", mount.get("options"))))}
 
 
 def _clean(path: str) -> str:
@@ -126,19 +141,11 @@ def _mount(volume: object, path: str, notes: Notes, shared: Shared) -> Iterator[
             mount |= {"type": "bind", "source": _host_path(source, f"{path}.source")} | options
             yield _with_own_settings(mount, given, path, notes, shared)
         case "volume":
-            details = notes.keys(wanted.get("volume"), f"{path}.volume", ("subpath", "nocopy"), _NO_LABELS)
-            if details.get("subpath"):
-                hint = "mount the whole volume, or a directory of the host"
-                raise InvalidCall(f"{path}.volume.subpath", "mounting part of a volume is not supported", hint)
             if source:
                 mount = _with_own_settings(mount | _named_volume(source, shared, notes), given, path, notes, shared)
-            is_nocopy = bool(details.get("nocopy")) and not is_off(details["nocopy"])
             if mount.get("type") == "bind":
-                mount |= {"nocopy": True} if is_nocopy else {}
                 mount |= _access_to_directory(source, given, shared, is_read_only=mount.get("read_only", False))
-            elif is_nocopy:
-                notes.ignore(f"{path}.volume.nocopy", "a new volume gets the files that the image has in its place")
-            yield mount
+            yield mount | _volume_options(wanted.get("volume"), f"{path}.volume", mount, notes)
         case "tmpfs":
             details = notes.keys(wanted.get("tmpfs"), f"{path}.tmpfs", ("size", "mode"))
             size = mib(details.get("size") or 0, f"{path}.tmpfs.size")
@@ -146,6 +153,24 @@ def _mount(volume: object, path: str, notes: Notes, shared: Shared) -> Iterator[
         case other:
             hint = "use volume, bind or tmpfs"
             raise InvalidCall(f"{path}.type", f"a mount of type {str(other)[:40]} is not supported", hint)
+
+
+def _volume_options(given: object, path: str, mount: Mapping[str, Any], notes: Notes) -> dict[str, Any]:
+    """Read `nocopy`, `subpath` and `labels`, for a volume that may stand for a directory."""
+    details = notes.keys(given, path, ("subpath", "nocopy", "labels"))
+    is_directory = mount.get("type") == "bind"
+    found: dict[str, Any] = {}
+    if details.get("nocopy") and not is_off(details["nocopy"]):
+        found = {"nocopy": True} if is_directory else {"nocopy": True, "options": NO_COPY}
+    subpath = _clean(text(details.get("subpath") or ".", f"{path}.subpath"))
+    for fault in subpath_faults(subpath, f"{path}.subpath"):
+        raise fault
+    if subpath != ".":
+        found |= {"source": posixpath.join(mount["source"], subpath)} if is_directory else {"subpath": subpath}
+    # As under Compose, a named volume only gets the labels of its definition.
+    if details.get("labels") and not mount.get("source"):
+        found["labels"] = sorted_pairs(details["labels"], f"{path}.labels")
+    return found
 
 
 def _access_to_directory(name: str, given: Any, shared: Shared, *, is_read_only: bool) -> dict[str, Any]:
@@ -202,7 +227,7 @@ def _short_volume(volume: str, path: str, notes: Notes) -> dict[str, Any]:
     is_path = bool(drive) or source.startswith(("/", ".", "~"))
     options = parts[2].split(",") if len(parts) == 3 else []
     if others := [option for option in options if option not in _SHORT_OPTIONS]:
-        notes.ignore(path, f"the option {others[0][:40]} is not supported")
+        notes.add(path, f"mounted without the unknown option {others[0][:40]}")
     return {
         "type": "bind" if is_path else "volume",
         "source": source,
@@ -220,9 +245,10 @@ def name_bind_options(options: list[str]) -> dict[str, str]:
 
 
 def _bind_options(given: object, path: str, notes: Notes) -> dict[str, str]:
-    """Read whether the directory must exist, the propagation of mounts below it, and its SELinux label."""
-    ignored = {"recursive": "mounts below the directory are included"}
-    wanted = notes.keys(given, path, ("propagation", "selinux", "create_host_path"), ignored)
+    """Read whether the directory must exist, what applies to the mounts below it, and its SELinux label."""
+    wanted = notes.keys(given, path, ("propagation", "selinux", "create_host_path", "recursive"))
+    recursive = wanted.pop("recursive", None)
+    found = {} if recursive in (None, "", "enabled") else {"recursive": recursive}
     must_exist = is_off(wanted.pop("create_host_path", None))
     options = [option for option in wanted.values() if option]
     for key, option in wanted.items():
@@ -231,7 +257,7 @@ def _bind_options(given: object, path: str, notes: Notes) -> dict[str, str]:
             raise InvalidCall(f"{path}.{key}", f"unknown option {str(option)[:40]}", hint)
     if must_exist:
         options.append(NO_CREATE)
-    return {"options": ",".join(options)} if options else {}
+    return found | {"options": ",".join(options)} if options else found
 
 
 def _host_path(source: str, path: str) -> str:
@@ -262,18 +288,22 @@ def _mount_options(volume: Mapping[str, Any], path: str) -> list[str]:
 def _named_volume(name: str, shared: Shared, notes: Notes) -> dict[str, Any]:
     given = shared.definition("volumes", name)
     path = f"$.volumes.{name}"
-    wanted = notes.keys(given, path, _VOLUME, _NO_LABELS)
+    wanted = notes.keys(given, path, _VOLUME)
     options = _driver_options(wanted, path)
     ours = _flags(given, path, notes)
     if directory := _directory_of(wanted, path):
         if others := [option for option in _mount_options(wanted, path) if option not in _BOUND_OPTIONS]:
-            notes.ignore(f"{path}.driver_opts.o", f"a directory is mounted without {', '.join(others)[:100]}")
+            notes.add(f"{path}.driver_opts.o", f"applied without {', '.join(others)[:100]}")
+        if wanted.get("labels"):
+            notes.ignore(f"{path}.labels", "its directory is mounted directly, so the engine has no such volume")
         return {"type": "bind", "source": directory} | ours
     exact = shared.exact_name("volumes", name, wanted)
     if wanted.get("external"):
         return {"source": exact, "external": True} | ours
     volume: dict[str, Any] = {"source": exact, "exact_name": True} if exact else {"source": name}
     volume |= ours
+    if wanted.get("labels"):
+        volume["labels"] = sorted_pairs(wanted["labels"], f"{path}.labels")
     if wanted.get("driver") not in (None, "", "local"):
         volume["driver"] = text(wanted["driver"], f"{path}.driver")
     return volume | ({"driver_opts": options} if options else {})
@@ -309,7 +339,7 @@ def _file(given: object, path: str, kind: str, notes: Notes, shared: Shared) -> 
     notes.check_extensions(definition, f"$.{kind}.{name}", (OURS,))
     for key in NOT_FOR_FILES:
         if definition.get(key):
-            notes.ignore(f"$.{kind}.{name}.{key}", "the content is used as it is")
+            raise InvalidCall(f"$.{kind}.{name}.{key}", f"only Swarm has drivers for {kind}", "remove it")
     return found | _owner_and_mode(wanted, path)
 
 

@@ -2,30 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InvalidCall
 from .mounts import Shared
 from .notes import Draft, Notes
-from .values import is_off, items, kind_of, pairs, plain, port_range, text, texts
+from .values import is_off, items, kind_of, mac_address, pairs, plain, port_range, signed, sorted_pairs, text, texts
 
 if TYPE_CHECKING:
     from .networking import NetworkingReader
 
 KEYS = ("ports", "networks", "network_mode", "container_name", "extra_hosts", "dns")
 _PORT = ("target", "published", "protocol", "mode", "host_ip")
-_JOINED = ("aliases", "ipv4_address", "ipv6_address")
-_NETWORK = ("name", "external", "internal", "driver", "driver_opts", "ipam", "enable_ipv4", "enable_ipv6")
-_JOINED_IGNORED = {
-    "mac_address": "the engine chooses it",
-    "link_local_ips": "the engine chooses them",
-    "priority": "the engine decides the order of networks",
-    "gw_priority": "the engine chooses the default gateway",
-    "interface_name": "the engine chooses it",
-    "driver_opts": "networks have no options here",
+_JOINED: dict[str, tuple[str, Callable[[object, str], Any]]] = {
+    "ipv4_address": ("ipv4_address", text),
+    "ipv6_address": ("ipv6_address", text),
+    "mac_address": ("mac_address", mac_address),
+    "link_local_ips": ("link_local_ips", texts),
+    "interface_name": ("interface_name", text),
+    "priority": ("priority", signed),
+    "gw_priority": ("gw_priority", signed),
+    "driver_opts": ("endpoint_opts", sorted_pairs),
 }
-_NETWORK_IGNORED = {"labels": "networks have no labels here", "attachable": ""}
+"""The keys with which a service joins a network, each with its field and its reader."""
+_NETWORK = ("name", "external", "internal", "driver", "driver_opts", "ipam", "enable_ipv4", "enable_ipv6", "labels")
 _EVERYWHERE = ("", "0.0.0.0", "::")
 
 
@@ -83,9 +84,9 @@ def _networks(
         given = dict.fromkeys(texts(given, path))
     for name, joined in given.items():
         at = f"{path}.{name}"
-        wanted = notes.keys(joined, at, _JOINED, _JOINED_IGNORED)
+        wanted = notes.keys(joined, at, ("aliases", *_JOINED))
         definition = shared.definition("networks", str(name))
-        declared = notes.keys(definition, f"$.networks.{name}", _NETWORK, _NETWORK_IGNORED)
+        declared = notes.keys(definition, f"$.networks.{name}", _NETWORK, {"attachable": ""})
         exact = shared.exact_name("networks", str(name), declared)
         network: dict[str, Any] = {}
         names = dict.fromkeys((*texts(wanted.get("aliases"), f"{at}.aliases"), *aliases))
@@ -95,7 +96,9 @@ def _networks(
             network["external"] = True
         elif exact:
             network["exact_name"] = True
-        network |= {key: wanted[key] for key in ("ipv4_address", "ipv6_address") if wanted.get(key)}
+        for key, (field, read) in _JOINED.items():
+            if wanted.get(key):
+                network[field] = read(wanted[key], f"{at}.{key}")
         if not declared.get("external"):
             network |= _created(declared, f"$.networks.{name}", notes)
         yield exact or str(name), network
@@ -111,10 +114,13 @@ def _created(declared: dict[str, Any], path: str, notes: Notes) -> dict[str, Any
         found["driver_opts"] = pairs(declared["driver_opts"], f"{path}.driver_opts", "parent=eth0")
     if is_off(declared.get("enable_ipv4")):
         notes.ignore(f"{path}.enable_ipv4", "networks always have IPv4 addresses")
-    by_engine = "the engine assigns addresses"
-    addresses = notes.keys(declared.get("ipam"), f"{path}.ipam", ("config", "driver"), {"options": by_engine})
+    if declared.get("labels"):
+        found["labels"] = sorted_pairs(declared["labels"], f"{path}.labels")
+    addresses = notes.keys(declared.get("ipam"), f"{path}.ipam", ("config", "driver", "options"))
     if addresses.get("driver") not in (None, "", "default"):
-        notes.ignore(f"{path}.ipam.driver", by_engine)
+        found["ipam_driver"] = text(addresses["driver"], f"{path}.ipam.driver")
+    if addresses.get("options"):
+        found["ipam_options"] = sorted_pairs(addresses["options"], f"{path}.ipam.options")
     pools = []
     for i, pool in enumerate(items(addresses.get("config") or [], f"{path}.ipam.config")):
         at = f"{path}.ipam.config[{i}]"
@@ -126,7 +132,7 @@ def _created(declared: dict[str, Any], path: str, notes: Notes) -> dict[str, Any
         if "subnet" in stated:
             pools.append(stated)
         elif stated:
-            notes.ignore(at, "it has no subnet")
+            raise InvalidCall(at, "the subnet is missing", "add for example subnet: 10.5.0.0/24")
     return found | ({"subnets": pools} if pools else {})
 
 

@@ -137,7 +137,7 @@ class NetworkingReader:
         for domain in map(spelled_out, domains):
             (served if self._is_served(name, domain) else new).append(domain)
         if new:
-            self._notes.ignored.append((f"$.services.{name}.labels", _explain_request([*served, *new])))
+            self._notes.add(f"$.services.{name}.labels", _explain_request([*served, *new]))
         return served
 
     def _is_served(self, name: str, domain: Any) -> bool:

@@ -16,8 +16,6 @@ from .values import BOOLEANS, kind_of
 
 _FLAGS = ("disable", "enable_ipv4", "enable_ipv6", "external", "internal", "read_only", "required")
 """The boolean keys. A variable gives them a string, and "false" must not count as set."""
-_NOT_DEFAULTS = (("mem_swappiness", 0),)
-"""The keys for which an empty value has a meaning. For all other keys, it is the same as omitting them."""
 
 
 class Notes:
@@ -28,7 +26,11 @@ class Notes:
 
     def ignore(self, path: str, why: str) -> None:
         """Record that something has no effect."""
-        self.ignored.append((path, f"ignored: {why}"))
+        self.add(path, f"ignored: {why}")
+
+    def add(self, path: str, outcome: str) -> None:
+        """Record what becomes of a part that is not applied in full. `outcome` follows the path and the word "is"."""
+        self.ignored.append((path, outcome))
 
     def keys(
         self,
@@ -51,7 +53,7 @@ class Notes:
                 is_flag = name in _FLAGS and isinstance(value, str)
                 found[name] = BOOLEANS.get(value.lower(), value) if is_flag else value
             elif name in ignored:
-                if ignored[name] and (value not in (None, False, "", [], {}) or (name, value) in _NOT_DEFAULTS):
+                if ignored[name] and value not in (None, False, "", [], {}):
                     self.ignore(f"{path}.{name}", ignored[name])
             elif not name.startswith("x-"):
                 raise unknown("key", name, known, path, ignored)

@@ -25,6 +25,7 @@ NOT_IN_STEPS = (
 )
 _INHERITED_FIELDS = ("runtime", "force_update", "placement", "network_mode", "env")
 """The fields of a service's `x-raftyard` that its steps inherit."""
+_IDENTITY = ("aliases", "ipv4_address", "ipv6_address", "mac_address", "link_local_ips")
 _ELSEWHERE = "use a separate service, and depend on it with condition: service_completed_successfully"
 
 
@@ -82,16 +83,23 @@ def read_steps(
 def _describe_job(service: Mapping[str, Any], keys: Mapping[str, Any]) -> dict[str, Any]:
     """Return the keys that make a step a job: it runs once, with the placement of its service, and receives none of the
     service's traffic."""
-    job: dict[str, Any] = {"restart": "no", "healthcheck": {"disable": True}}
+    job: dict[str, Any] = {"restart": "no", "healthcheck": {"disable": True}, "mac_address": None}
     if isinstance(deploy := service.get("deploy"), Mapping):
         job["deploy"] = {"placement": deploy.get("placement")}
     if isinstance(ours := service.get(OURS), Mapping):
         job[OURS] = {field: ours[field] for field in _INHERITED_FIELDS if field in ours}
     if isinstance(networks := keys.get("networks"), Mapping):
-        job["networks"] = list(networks)  # Aliases and fixed addresses stay with the service.
+        job["networks"] = {name: _without_identity(joined) for name, joined in networks.items()}
     if isinstance(labels := as_mapping(keys.get("labels")), Mapping):
         job["labels"] = {label: value for label, value in labels.items() if not str(label).startswith("traefik.")}
     return job
+
+
+def _without_identity(joined: object) -> object:
+    """Remove the aliases and fixed addresses, which stay with the service, from its settings for a network."""
+    if not isinstance(joined, Mapping):
+        return joined
+    return {key: value for key, value in joined.items() if key not in _IDENTITY}
 
 
 def chain_steps(steps: Mapping[str, Step], drafts: Mapping[str, Draft]) -> None:
@@ -131,9 +139,8 @@ def _fill_volumes_once(step: Draft, service: Draft, *, is_first: bool) -> None:
 
 def _is_filled(mount: Mapping[str, Any]) -> bool:
     """Check whether a mount gets the files of the image while it is empty."""
-    if mount.get("type") == "bind" and AS_VOLUME in mount.get("options", "").split(","):
-        return not mount.get("nocopy")
-    return bool(mount.get("type", "volume") == "volume")
+    is_volume = mount.get("type", "volume") == "volume" or AS_VOLUME in mount.get("options", "").split(",")
+    return is_volume and not mount.get("nocopy")
 
 
 def _wait_for(draft: Draft, step: Draft) -> None:

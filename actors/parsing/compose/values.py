@@ -5,6 +5,7 @@ Each function receives a value and its path in the document, and raises InvalidC
 
 from __future__ import annotations
 
+import math
 import re
 import shlex
 from collections.abc import Mapping
@@ -23,7 +24,7 @@ BOOLEANS = dict.fromkeys(("true", "yes", "y", "on"), True) | dict.fromkeys(("fal
 """The values of variables that Docker Compose accepts as booleans."""
 FILE_DIRECTORIES = {"secrets": "/run/secrets", "configs": "/"}
 NOT_FOR_FILES = ("template_driver", "driver", "driver_opts")
-"""Keys of secrets and configs that have no effect."""
+"""The keys of secrets and configs that only Swarm has."""
 MOST_ITEMS = 5_000
 MOST_PORTS = 1_000
 _PORTS = re.compile(r"(\d{1,5})(?:-(\d{1,5}))?", re.ASCII)
@@ -99,6 +100,13 @@ def whole(value: object, path: str) -> int:
     raise InvalidCall(path, f"expected a whole number, got {kind_of(value)}", "for example 3")
 
 
+def signed(value: object, path: str) -> int:
+    """Read an integer that may be negative."""
+    if isinstance(value, str) and value.startswith("-") and value[1:].isdigit():
+        return -whole(value[1:], path)
+    return whole(value, path)
+
+
 def number(value: object, path: str) -> float:
     """Read a number. If it is written as text, it must not be negative."""
     if isinstance(value, int | float) and not isinstance(value, bool):
@@ -116,13 +124,17 @@ def milli(value: object, path: str) -> int:
 
 
 def mib(value: object, path: str) -> int:
-    """Read a size such as `512M`, `1.5g`, `512MiB` or a number of bytes, and round it up to whole MiB."""
+    """Read a size, and round it up to whole MiB."""
+    return -(-byte_count(value, path) // _MIB)
+
+
+def byte_count(value: object, path: str) -> int:
+    """Read a size such as `512M`, `1.5g`, `512MiB` or a number of bytes."""
     size = str(value).strip() if isinstance(value, int | str) and value is not True else ""
     found = _BYTES.fullmatch(size) if len(size) <= _LONGEST else None
     if found is None:
         raise InvalidCall(path, f"{kind_of(value)} is not a valid size", "write for example 512M or 2g")
-    bytes = float(found[1]) * 1024 ** _POWERS[(found[2] or "b")[0].lower()]
-    return int(-(-bytes // _MIB))
+    return math.ceil(float(found[1]) * (1 << 10 * _POWERS[(found[2] or "b")[0].lower()]))
 
 
 def seconds(value: object, path: str) -> float:
@@ -151,6 +163,16 @@ def command(value: object, path: str) -> list[str]:
 def pairs(value: object, path: str, example: str) -> dict[str, str]:
     """Read `KEY: value` pairs, or a list of `KEY=value`. A key without a value has an empty one."""
     return {key: text or "" for key, text in optional_pairs(value, path, example).items()}
+
+
+def sorted_pairs(value: object, path: str) -> dict[str, str]:
+    """Read labels or options in the order of their names, so that equal specs have equal bytes."""
+    return dict(sorted(pairs(value, path, "name=value").items()))
+
+
+def mac_address(value: object, path: str) -> str:
+    """Read a MAC address, in the spelling that engines report."""
+    return text(value, path).lower().replace("-", ":")
 
 
 def optional_pairs(value: object, path: str, example: str) -> dict[str, str | None]:

@@ -35,7 +35,7 @@ class WrittenResources:
 
     def _declare(self, kind: str, name: str, resource: Mount | Network, more: Mapping[str, Any]) -> None:
         definition = {"name": name} if resource.exact_name else {}
-        definition |= _select(resource, "external", "driver", "driver_opts") | dict(more)
+        definition |= _select(resource, "external", "driver", "driver_opts", "labels") | dict(more)
         if definition or (kind, name) != ("networks", "default"):
             self.top.setdefault(kind, {}).setdefault(name, definition)
 
@@ -47,10 +47,10 @@ class WrittenResources:
         ours = _select(mount, "anywhere", "shared", "owner")
         if mount.as_volume:
             return self._write_bound_volume(mount, ours)
-        if ours or mount.must_exist or ":" in mount.source + mount.target:
+        if ours or mount.must_exist or mount.subpath or mount.recursive or ":" in mount.source + mount.target:
             long_form = {"type": mount.type} | _select(mount, "source", "target", "read_only")
-            if mount.must_exist:
-                long_form["bind"] = {"create_host_path": False} | name_bind_options(mount.options.split(","))
+            if details := _write_details(mount):
+                long_form[mount.type] = details
             return long_form | {OURS: ours} if ours else long_form
         options = ",".join(filter(None, ("ro" if mount.read_only else "", mount.options)))
         return ":".join(filter(None, (mount.source, mount.target, options)))
@@ -76,7 +76,8 @@ class WrittenResources:
             if network.subnets:
                 more["ipam"] = {"config": msgspec.to_builtins(network.subnets)}
             self._declare("networks", name, network, more)
-            joined[name] = _select(network, "aliases", "ipv4_address", "ipv6_address")
+            joined[name] = _select(network, "aliases", "ipv4_address", "ipv6_address", "mac_address", "interface_name")
+            joined[name] |= _select(network, "link_local_ips", "priority", "gw_priority")
         if any(joined.values()):
             return joined
         return [] if [*joined] == ["default"] else [*joined]
@@ -96,6 +97,14 @@ class WrittenResources:
         if not details and file.target == posixpath.join(FILE_DIRECTORIES[kind], name):
             return name
         return {"source": name, "target": file.target} | details
+
+
+def _write_details(mount: Mount) -> dict[str, Any]:
+    """Write the part of the long form that depends on the type of the mount."""
+    if mount.type == "volume":
+        return _select(mount, "subpath") | ({"nocopy": True} if mount.stays_empty else {})
+    details = _select(mount, "recursive") | name_bind_options(mount.options.split(","))
+    return {"create_host_path": False} | details if mount.must_exist else details
 
 
 def _write_tmpfs(mount: Mount) -> str:

@@ -81,8 +81,13 @@ class DataComparison:
             yield old.danger("data-left", f"The data in {place} is left behind: {user} no longer uses it.")
         elif had_backups and mount.source not in sides.backed_up_after:
             yield old.danger("backups-removed", f"The backups of {place} stop.")
-        if self._successor and (new is None or name_of(new, sides.stack) != volume):
+        if not self._successor:
+            return
+        if new is None or name_of(new, sides.stack) != volume:
             yield self._describe_start(mount.target, place, new)
+        elif new.subpath != mount.subpath:
+            parts = f"/{new.subpath} replaces /{mount.subpath} of {place}"
+            yield old.danger("other-data", f"{self._successor} continues with other data at {mount.target}: {parts}.")
 
     def _list_removed_anonymous_volumes(self) -> Iterator[Danger]:
         old, successor = self._old, self._successor

@@ -186,7 +186,7 @@ def _list_networks(stack: str, specs: Specs) -> dict[str, Network]:
         for name, network in list_own_networks(spec).items():
             full_name = name_in_stack(network, name, stack)
             internal = network.internal or networks.get(full_name, network).internal
-            created = replace(network, aliases=(), ipv4_address="", ipv6_address="", exact_name=False)
+            created = replace(network.as_created(), exact_name=False, labels={})
             networks[full_name] = replace(created, internal=internal)
     return networks
 

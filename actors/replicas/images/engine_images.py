@@ -26,6 +26,7 @@ from .newest import NewestImages
 from .pulls import Pulls
 from .sources import ImageSources
 from .upload_receiver import UploadEnded
+from .upcoming_refusals import UpcomingRefusals
 from .uploads import ImageUploads
 
 
@@ -58,6 +59,7 @@ class EngineImages:
         self._inventory = ImageInventory(context, table, calls, refresh, report, self.keeper)
         self._uploads = ImageUploads(context, runtime, calls, self.keeper)
         self._paths = UpcomingPaths(table, calls, report)
+        self._refusals = UpcomingRefusals(table, calls, report)
 
     def receive(self, message: object) -> bool:
         """Handle a message about images. Returns False for all others."""
@@ -101,6 +103,7 @@ class EngineImages:
         """Look for newer images, and pull the images of versions that may run here soon."""
         self.newest.ask()
         self._paths.check_upcoming()
+        self._refusals.check_upcoming()
         if self.sources.copies.has_other_engines:
             self._inventory.examine_images()
         for replica in self._table.upcoming():
@@ -159,14 +162,17 @@ class EngineImages:
 
     def _status_of(self, replica: DesiredReplica) -> Iterator[ImageStatus]:
         """Yield the status of the image for a version that will run here soon: either it is on this machine, or there
-        is a problem. Yields nothing while the image is being pulled, or its required paths are being looked for."""
+        is a problem. Yields nothing while the image is being pulled, or its paths and settings are being checked."""
         image = self.keeper.image_here(replica)
         refusal = self.keeper.refusal(replica)
         missing = self._paths.find_missing(replica)
-        if missing is None:
+        why_refused = self._refusals.find_refusal(replica)
+        if missing is None or why_refused is None:
             return
-        if missing:
-            status = ImageStatus(service=replica.service, version=replica.version, attempt=replica.attempt)
+        status = ImageStatus(service=replica.service, version=replica.version, attempt=replica.attempt)
+        if why_refused:
+            yield replace(status, problem=why_refused, is_refused=True)
+        elif missing:
             yield replace(status, problem=f"{missing[0]} does not exist on {replica.node}", lacks_path=True)
         elif image is not None:
             yield ImageStatus(service=replica.service, version=replica.version, image=image)
@@ -174,9 +180,7 @@ class EngineImages:
             # No attempt has this number, so the problem cannot fail an update or a move that needs the image.
             yield ImageStatus(service=replica.service, version=replica.version, problem="no room", attempt=-1)
         elif refusal is not None and refusal.is_final:
-            yield ImageStatus(
-                service=replica.service, version=replica.version, problem=refusal.reason, attempt=replica.attempt
-            )
+            yield replace(status, problem=refusal.reason)
 
     def with_volumes(self, cluster: str) -> tuple[tuple[tuple[str, int], tuple[str, ...]], ...]:
         """List (service, version) of the replicas whose image is known, each with the volumes that it declares."""

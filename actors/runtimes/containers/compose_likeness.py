@@ -9,6 +9,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from ...state.specs.containers import CheckTimes, Healthcheck
 from ...state.specs.service import ServiceSpec
 from ...state.specs.volumes import written_mounts
 from ..interface import DesiredReplica
@@ -124,8 +125,16 @@ def _engine_check(spec: ServiceSpec) -> dict[str, Any] | None:
     check."""
     check = spec.healthcheck
     if check is None:
-        return None
+        times = spec.engine_options.check_times
+        return None if times is None else _engine_times(times)
     if not check.test:
         return {"Test": ["NONE"]}
+    return {"Test": list(check.test)} | _engine_times(check)
+
+
+def _engine_times(check: Healthcheck | CheckTimes) -> dict[str, int]:
+    """Convert the times of a check. With 0, the engine uses the image's value or its own default."""
     times = {"Interval": check.interval_s, "Timeout": check.timeout_s, "StartPeriod": check.start_period_s}
-    return {"Test": list(check.test), "Retries": check.retries} | {name: round(s * _NANO) for name, s in times.items()}
+    if isinstance(check, CheckTimes) or check.start_interval_s != Healthcheck().start_interval_s:
+        times["StartInterval"] = check.start_interval_s
+    return {"Retries": check.retries} | {name: round(s * _NANO) for name, s in times.items()}

@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from msgspec.structs import replace
+
 from ...state.specs.containers import Network
 from ..interface import DesiredReplica
 from ..resource_names import compose_number, network_name
 from .network_names import names_for_older
 
 NO_RESOLVERS: Mapping[str, str] = {}
+_INTERFACE_NAME = "com.docker.network.endpoint.ifname"
 
 
 def networks_of(wanted: DesiredReplica) -> dict[str, Network]:
@@ -67,7 +70,8 @@ def endpoints(
     aliased: Collection[str] = (),
     unlinked: Collection[str] = (),
 ) -> dict[str, dict[str, Any]]:
-    """Return the settings of each network that the replica joins. `EngineFacts` explains the arguments."""
+    """Return the settings of each network that the replica joins, by descending priority. `EngineFacts` explains the
+    arguments."""
     links = [f"{full}:{short}" for short, full in links_of(wanted).items()]
     named = {"Links": links} if links else {}
 
@@ -84,7 +88,12 @@ def endpoints(
             return {"Aliases": older}
         return _names_for_visitors(wanted, older, is_visible=not (wanted.spec.standbys or name in unlinked))
 
-    return {name: known_names(name, network) | _fixed_address(network) for name, network in networks_of(wanted).items()}
+    joined = {}
+    for name, network in sorted(networks_of(wanted).items(), key=lambda item: -item[1].priority):
+        if not (joined or network.mac_address):
+            network = replace(network, mac_address=wanted.spec.engine_options.mac_address)
+        joined[name] = known_names(name, network) | _stated_settings(network)
+    return joined
 
 
 def _names_for_visitors(wanted: DesiredReplica, older: list[str], *, is_visible: bool) -> dict[str, Any]:
@@ -110,7 +119,32 @@ def links_of(wanted: DesiredReplica) -> dict[str, str]:
     return {name.removeprefix(prefix): name for name in wanted.siblings if name.startswith(prefix)}
 
 
-def _fixed_address(network: Network) -> dict[str, Any]:
-    given = {"IPv4Address": network.ipv4_address, "IPv6Address": network.ipv6_address}
-    stated = {version: address for version, address in given.items() if address}
-    return {"IPAMConfig": stated} if stated else {}
+def _stated_settings(network: Network) -> dict[str, Any]:
+    """Return the settings with which the spec joins a network."""
+    addresses = {
+        "IPv4Address": network.ipv4_address,
+        "IPv6Address": network.ipv6_address,
+        "LinkLocalIPs": list(network.link_local_ips),
+    }
+    interface = {_INTERFACE_NAME: network.interface_name} if network.interface_name else {}
+    settings = {
+        "IPAMConfig": _without_empty(addresses),
+        "MacAddress": network.mac_address,
+        "GwPriority": network.gw_priority,
+        "DriverOpts": network.endpoint_opts | interface,
+    }
+    return _without_empty(settings)
+
+
+def read_endpoint(joined: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the settings that connect a container to a network again, from the engine's description of them."""
+    settings = {name: joined.get(name) for name in ("Aliases", "Links", "IPAMConfig", "GwPriority", "DriverOpts")}
+    # Docker derived MAC addresses from IP addresses until version 28. Another container may get that IP address.
+    octets = [f"{int(number):02x}" for number in (joined.get("IPAddress") or "").split(".") if number]
+    if joined.get("MacAddress") != ":".join(["02", "42", *octets]):
+        settings["MacAddress"] = joined.get("MacAddress")
+    return _without_empty(settings)
+
+
+def _without_empty(settings: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in settings.items() if value}

@@ -54,7 +54,11 @@ def for_podman(body: dict[str, Any], version: str, *, usual_runtime: str, profil
 def _gpus(request: dict[str, Any], version: str) -> dict[str, Any]:
     if version_numbers(version) < _GPUS_SINCE:
         raise EngineRefused(f"{version} would start the replica without its GPU: Podman 5.4 or Docker is needed")
-    return {"Driver": "cdi", "DeviceIDs": [f"nvidia.com/gpu={device}" for device in request["DeviceIDs"]]}
+    if request.get("Driver") == "cdi":
+        return request
+    if request.get("Driver", "nvidia") != "nvidia" or request.get("Count", -1) != -1:
+        raise EngineRefused("Podman only finds other devices by their CDI names: list them in `devices`, or use Docker")
+    return {"Driver": "cdi", "DeviceIDs": [f"nvidia.com/gpu={device}" for device in request.get("DeviceIDs", ["all"])]}
 
 
 def _log_size(options: dict[str, str]) -> dict[str, str]:

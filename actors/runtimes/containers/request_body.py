@@ -8,24 +8,28 @@ from collections.abc import Mapping
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from ...state.specs.containers import (
     BIND_OPTIONS,
     JSON_FILE,
     PROPAGATIONS,
     SELINUX_LABELS,
+    BlockIo,
+    DeviceRequest,
     Healthcheck,
     Logging,
     Mount,
     security_option,
 )
-from ...state.specs.service import HostPort, ServiceSpec
+from ...state.specs.service import HostPort, ServiceSpec, list_mac_addresses
 from ..interface import DesiredReplica
 from ..resource_names import volume_name
 from .commands.hooks import hook_labels
 from .compose_likeness import HOSTNAME, like_compose
 from .container_files import archive_of, file_volumes, filled_directories
 from .endpoints import endpoints, networks_of
+from .engine_features import ENDPOINT_SETTINGS_API, NEWEST, describe_lost_settings
 from .images.identity import ImageIdentity
 from .labels import CONFINED, IN_DOCKER_NETWORKS, LABEL, PRIVATE_PORTS, WARNINGS
 from .log_config import choose_log_config, with_rotation
@@ -33,6 +37,7 @@ from .members import as_member
 from .shown_health import with_shown_health
 
 _MIB = 1024 * 1024
+_RECURSIVE = {"disabled": "NonRecursive", "writable": "ReadOnlyNonRecursive", "readonly": "ReadOnlyForceRecursive"}
 
 
 class EngineFacts(msgspec.Struct, frozen=True, kw_only=True):
@@ -41,6 +46,8 @@ class EngineFacts(msgspec.Struct, frozen=True, kw_only=True):
     folder: str = ""
     """The data directory of this installation."""
     is_podman: bool = False
+    api: tuple[int, ...] = NEWEST
+    """The newest version of Docker's API that the engine offers."""
     log_driver: str = JSON_FILE
     """The daemon's default."""
     lacks_log_rotation: bool = False
@@ -90,20 +97,23 @@ def build_request(wanted: DesiredReplica, facts: EngineFacts) -> ContainerReques
     """Build the request for a replica whose image, mounts and networks have the names that they have in the engine."""
     replica = as_member(wanted, facts.image_config) if wanted.spec.standbys else wanted
     joined = list(endpoints(replica, facts.resolvers, facts.aliased, facts.unlinked).items())
-    body = _plain_body(replica, facts, first_network=dict(joined[:1]))
+    # Docker only applies a MAC address when it creates the container.
+    is_joined_at_once = facts.api >= ENDPOINT_SETTINGS_API and bool(list_mac_addresses(replica.spec))
+    count = len(joined) if is_joined_at_once else 1
+    body = _plain_body(replica, facts, first_networks=dict(joined[:count]))
     body = like_compose(body, replica, facts.image, runs_checks=not facts.is_podman)
     if facts.shows_health:
         body = with_shown_health(body)
     return ContainerRequest(
         body=body,
-        further_networks=dict(joined[1:]),
+        further_networks=dict(joined[count:]),
         archives=archive_of(replica.spec),
         image=facts.image,
         logging=replica.spec.logging,
     )
 
 
-def _plain_body(wanted: DesiredReplica, facts: EngineFacts, first_network: dict[str, Any]) -> dict[str, Any]:
+def _plain_body(wanted: DesiredReplica, facts: EngineFacts, first_networks: dict[str, Any]) -> dict[str, Any]:
     spec = wanted.spec
     variables = [f"{name}={value}" for name, value in spec.env.items()]
     body: dict[str, Any] = {
@@ -126,10 +136,20 @@ def _plain_body(wanted: DesiredReplica, facts: EngineFacts, first_network: dict[
         # Engines refuse ports of a container that shares the network of another one, whose address it has.
         "ExposedPorts": {} if _shares_network(spec) else {_inside(port): {} for port in _ports(spec)},
         "Volumes": {path: {} for path in file_volumes(spec)},
-        "HostConfig": _host_config(wanted, facts, first_network=next(iter(first_network), "default")),
-        "NetworkingConfig": {"EndpointsConfig": first_network},
+        "HostConfig": _host_config(wanted, facts, first_network=next(iter(first_networks), "default")),
+        "NetworkingConfig": {"EndpointsConfig": first_networks},
+        "MacAddress": _container_mac_address(spec, facts, first_networks),
     }
     return {name: value for name, value in body.items() if value}
+
+
+def _container_mac_address(spec: ServiceSpec, facts: EngineFacts, first_networks: Mapping[str, Any]) -> str:
+    """Return the MAC address for the container as a whole, which is the only one that older engines read. Newer ones
+    only need it for the default network."""
+    if not first_networks:
+        return spec.engine_options.mac_address
+    first_endpoint = next(iter(first_networks.values()))
+    return "" if facts.api >= ENDPOINT_SETTINGS_API else str(first_endpoint.get("MacAddress", ""))
 
 
 def _all_labels(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, str]:
@@ -138,8 +158,7 @@ def _all_labels(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, str]:
     labels = spec.container_labels | labels_of(wanted, facts.image_check) | hook_labels(spec.engine_options)
     labels.update(facts.network_labels)
     labels[f"{LABEL}folder"] = facts.folder
-    loses_logging = facts.is_podman and not spec.logging.only_rotates
-    labels[WARNINGS] = "On Podman, only max-size and max-file of `logging` apply." if loses_logging else ""
+    labels[WARNINGS] = describe_lost_settings(spec, facts.api, is_podman=facts.is_podman)
     if wanted.has_docker_networks and not wanted.is_job:
         labels[IN_DOCKER_NETWORKS] = wanted.stack
     if spec.hostname:
@@ -213,6 +232,8 @@ def _host_config(wanted: DesiredReplica, facts: EngineFacts, first_network: str)
     spec, options = wanted.spec, wanted.spec.engine_options
     reserved, limits = spec.reservations, spec.limits
     memory = limits.memory_mib * _MIB
+    # The relative share of a container on a busy machine: 1024 per core.
+    reserved_shares = max(2, reserved.cpu_milli * 1024 // 1000) if reserved.cpu_milli else 0
     # Any resolver answers for all networks of the replica.
     resolver = list(facts.resolvers.values())[:1]
     config: dict[str, Any] = {
@@ -222,8 +243,18 @@ def _host_config(wanted: DesiredReplica, facts: EngineFacts, first_network: str)
         "MemorySwap": _memory_with_swap(wanted),
         "MemoryReservation": min(reserved.memory_mib * _MIB, memory or math.inf),
         "NanoCpus": limits.cpu_milli * 1_000_000,
-        # The relative share of a container on a busy machine: 1024 per core.
-        "CpuShares": max(2, reserved.cpu_milli * 1024 // 1000) if reserved.cpu_milli else 0,
+        "CpuShares": options.cpu_shares or reserved_shares,
+        "CpuPeriod": options.cpu_period,
+        "CpuQuota": options.cpu_quota,
+        "CpuRealtimePeriod": options.cpu_rt_period,
+        "CpuRealtimeRuntime": options.cpu_rt_runtime,
+        "MemorySwappiness": options.mem_swappiness,
+        "OomKillDisable": options.oom_kill_disable,
+        "OomScoreAdj": options.oom_score_adj,
+        "CgroupParent": options.cgroup_parent,
+        "StorageOpt": dict(options.storage_opt),
+        "Annotations": dict(options.annotations),
+        **(_block_io(options.blkio_config) if options.blkio_config else {}),
         "PidsLimit": limits.pids,
         "CpusetCpus": options.cpuset,
         "Runtime": options.runtime,
@@ -247,7 +278,7 @@ def _host_config(wanted: DesiredReplica, facts: EngineFacts, first_network: str)
         "ExtraHosts": [host.replace("=", ":", 1) for host in spec.extra_hosts],
         "Ulimits": [{"Name": name, "Soft": limit.soft, "Hard": limit.hard} for name, limit in spec.ulimits.items()],
         "Devices": [_device(device) for device in spec.devices],
-        "DeviceRequests": _gpus(wanted.devices),
+        "DeviceRequests": _device_requests(wanted),
         "PidMode": options.pid_of or spec.pid,
         "IpcMode": options.ipc_of or spec.ipc,
         "PortBindings": _bindings(spec, facts),
@@ -280,29 +311,48 @@ def _mounts(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, Any]:
     for mount in wanted.spec.volumes:
         if mount.type == "tmpfs":
             if mount.target not in filled:
-                tmpfs[mount.target] = _join_options(f"size={mount.size_mib}m" if mount.size_mib else "", mount.options)
+                tmpfs[mount.target] = _tmpfs_options(mount)
         elif mount.type == "bind" and _fits_in_binds(mount, facts):
             flags = _join_options("ro" if mount.denies_writes else "", *_select_options(mount, BIND_OPTIONS))
             binds.append(f"{mount.source}:{mount.target}" + (f":{flags}" if flags else ""))
         elif mount.type == "bind":
-            entry = {"Type": "bind", "Source": mount.source, "Target": mount.target, "ReadOnly": mount.denies_writes}
-            for propagation in _select_options(mount, PROPAGATIONS):
-                entry["BindOptions"] = {"Propagation": propagation}
-            mounts.append(entry)
+            mounts.append(_bind_mount(mount))
         else:
-            source = volume_name(wanted, mount) if mount.source else ""
-            is_filled = mount.nocopy and not facts.is_podman  # Podman only fills a volume once anyway.
-            mounts.append(
-                {"Type": mount.type, "Source": source, "Target": mount.target, "ReadOnly": mount.read_only}
-                | ({"VolumeOptions": {"NoCopy": True}} if mount.owner or is_filled else {})
-            )
+            # Podman only fills a volume once anyway, so it may do that in place of `volume_image`.
+            is_filled = mount.nocopy and not facts.is_podman
+            mounts.append(volume_mount(wanted, mount, nocopy=bool(mount.owner) or mount.stays_empty or is_filled))
     return {"Tmpfs": tmpfs, "Binds": binds, "Mounts": mounts}
+
+
+def _tmpfs_options(mount: Mount) -> str:
+    access = "ro" if mount.read_only and not _select_options(mount, ("ro", "rw")) else ""
+    return _join_options(access, f"size={mount.size_mib}m" if mount.size_mib else "", mount.options)
+
+
+def _bind_mount(mount: Mount) -> dict[str, Any]:
+    entry = {"Type": "bind", "Source": mount.source, "Target": mount.target, "ReadOnly": mount.denies_writes}
+    options: dict[str, Any] = {}
+    for propagation in _select_options(mount, PROPAGATIONS):
+        options["Propagation"] = propagation
+    if mount.recursive:
+        options[_RECURSIVE[mount.recursive]] = True
+        options["CreateMountpoint"] = not mount.must_exist
+    return entry | {"BindOptions": options} if options else entry
+
+
+def volume_mount(wanted: DesiredReplica, mount: Mount, *, nocopy: bool) -> dict[str, Any]:
+    """Describe a volume for `Mounts`. With `nocopy`, it gets none of the image's files."""
+    source = volume_name(wanted, mount) if mount.source else ""
+    entry = {"Type": "volume", "Source": source, "Target": mount.target, "ReadOnly": mount.read_only}
+    stated = {"NoCopy": nocopy, "Subpath": mount.subpath, "Labels": {} if source else dict(mount.labels)}
+    options = {name: value for name, value in stated.items() if value}
+    return entry | {"VolumeOptions": options} if options else entry
 
 
 def _fits_in_binds(mount: Mount, facts: EngineFacts) -> bool:
     """Decide whether a directory goes into `Binds`, which creates it if it is missing. In `Mounts`, Docker refuses
     that, even for a user's `docker start`, but takes no SELinux label. Podman creates it either way."""
-    if ":" in mount.source + mount.target:
+    if ":" in mount.source + mount.target or mount.recursive:
         return False
     return not mount.must_exist or facts.is_podman or bool(_select_options(mount, SELINUX_LABELS))
 
@@ -334,10 +384,39 @@ def _device(device: str) -> dict[str, str]:
     return {"PathOnHost": host, "PathInContainer": inside or host, "CgroupPermissions": permissions or "rwm"}
 
 
-def _gpus(devices: tuple[int, ...]) -> list[dict[str, Any]]:
-    if not devices:
-        return []
-    return [{"Driver": "nvidia", "DeviceIDs": [str(device) for device in devices], "Capabilities": [["gpu"]]}]
+def _device_requests(wanted: DesiredReplica) -> list[dict[str, Any]]:
+    """Request the GPUs that the replica has reserved, and the devices that it uses without a reservation."""
+    stated = wanted.spec.engine_options.device_requests
+    requests = [request for request in stated if not request.is_reserved]
+    if wanted.devices:
+        model = next((request for request in stated if request.is_reserved), DeviceRequest(capabilities=("gpu",)))
+        requests.append(replace(model, driver="nvidia", device_ids=tuple(map(str, wanted.devices))))
+    return [_device_request(request) for request in requests]
+
+
+def _device_request(request: DeviceRequest) -> dict[str, Any]:
+    settings = {
+        "Driver": request.driver,
+        "Count": request.count,
+        "DeviceIDs": list(request.device_ids),
+        "Capabilities": [list(request.capabilities)] if request.capabilities else None,
+        "Options": dict(request.options),
+    }
+    return {name: value for name, value in settings.items() if value}
+
+
+def _block_io(config: BlockIo) -> dict[str, Any]:
+    rates = {
+        "BlkioDeviceReadBps": config.device_read_bps,
+        "BlkioDeviceReadIOps": config.device_read_iops,
+        "BlkioDeviceWriteBps": config.device_write_bps,
+        "BlkioDeviceWriteIOps": config.device_write_iops,
+    }
+    return {
+        "BlkioWeight": config.weight,
+        "BlkioWeightDevice": [{"Path": disk.path, "Weight": disk.weight} for disk in config.weight_device],
+        **{name: [{"Path": disk.path, "Rate": disk.rate} for disk in disks] for name, disks in rates.items()},
+    }
 
 
 def _bindings(spec: ServiceSpec, facts: EngineFacts) -> dict[str, list[dict[str, str]]]:

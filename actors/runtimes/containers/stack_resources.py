@@ -177,7 +177,7 @@ class StackResources:
                 name,
                 driver=mount.driver or None,
                 driver_opts=mount.driver_opts or None,
-                labels=self._labels(wanted),
+                labels=mount.labels | self._labels(wanted),
             )
             return made
 
@@ -207,10 +207,12 @@ class StackResources:
                 options = ({} if place is None else self._spanning.options()) | network.driver_opts
                 if here != name:  # The network that it succeeds still has this bridge.
                     options.pop("com.docker.network.bridge.name", None)
-                labels = self._labels(wanted) | network_labels(wanted, here) | label_stated_settings(network)
+                labels = network.labels | self._labels(wanted) | network_labels(wanted, here)
+                labels |= label_stated_settings(network)
+                ipam = _addresses(network) if place is None else place.ipam(network.subnets)
                 settings: dict[str, Any] = {
                     "options": options,
-                    "ipam": _addresses(network) if place is None else place.ipam(network.subnets),
+                    "ipam": ipam | {"Options": network.ipam_options} if ipam and network.ipam_options else ipam,
                     "labels": labels | {IN_DOCKER_NETWORKS: wanted.stack} if is_dockers else labels,
                     "internal": network.internal,
                     "enable_ipv6": network.enable_ipv6,
@@ -347,7 +349,8 @@ def _addresses(network: Network) -> dict[str, Any] | None:
         }
         for pool in network.subnets
     ]
-    return {"Driver": "default", "Config": pools} if pools else None
+    is_stated = bool(pools or network.ipam_driver or network.ipam_options)
+    return {"Driver": network.ipam_driver or "default", "Config": pools} if is_stated else None
 
 
 def _has_other_options(made: Mapping[str, Any], mount: Mount) -> bool:

@@ -16,7 +16,7 @@ from pathlib import Path
 import msgspec
 
 from ...programs.launcher import owner_of
-from ...state.specs.containers import EngineOptions, Mount, MountedFile
+from ...state.specs.containers import Mount, MountedFile
 from ...state.specs.service import ServiceSpec
 from ...storage.durable_files import make_folder, replace_file
 from ..interface import DesiredReplica, EngineRefused, SlotData
@@ -70,19 +70,20 @@ _CONTAINERS_ONLY: dict[str, object] = {
     "extra_hosts": (),
     "dns": (),
     "shm_size_mib": 0,
-    "engine_options": EngineOptions(),
 }
+_OPTIONS_OF_PROCESSES = ("unset_env", "endpoint_mode", "device_requests", "check_times", "pull_interval_s")
+"""The engine options that processes apply, or that concern an image, which they do not have."""
 
 
 def refuse_what_needs_a_container(spec: ServiceSpec) -> None:
     """Raise EngineRefused for settings that processes do not support, but that the service depends on."""
-    options = msgspec.structs.replace(spec.engine_options, unset_env=(), endpoint_mode="vip")
-    spec = msgspec.structs.replace(spec, engine_options=options)
     unmet = [name for name, default in _CONTAINERS_ONLY.items() if getattr(spec, name) != default]
+    unmet += [name for name in msgspec.to_builtins(spec.engine_options) if name not in _OPTIONS_OF_PROCESSES]
     unmet += ["network_mode: none"] if spec.network_mode == "none" else []
     unmet += [f"a tmpfs at {mount.target}" for mount in spec.volumes if mount.type == "tmpfs"]
     unmet += [f"read-only {mount.target}" for mount in spec.volumes if mount.denies_writes]
     unmet += [f"the volume driver of {mount.source}" for mount in spec.volumes if mount.driver_opts]
+    unmet += [f"a subpath of {mount.source}" for mount in spec.volumes if mount.subpath]
     if unmet:
         raise EngineRefused(f"a process cannot have {', '.join(unmet)}: remove that, or run it as a container")
 
@@ -110,8 +111,9 @@ def launch_of(
     if ports:
         env["PORT"] = str(ports[0][1])
         env |= {f"PORT_{inside}": str(port) for inside, port in ports}
-    if wanted.devices:
-        env["CUDA_VISIBLE_DEVICES"] = ",".join(str(device) for device in wanted.devices)
+    named_gpus = [id for gpus in spec.engine_options.device_requests if gpus.is_for_gpus for id in gpus.device_ids]
+    if wanted.devices or named_gpus:
+        env["CUDA_VISIBLE_DEVICES"] = ",".join([*map(str, wanted.devices), *named_gpus])
     env |= {name: _rewritten(value, places) for name, value in spec.env.items()}
     for name in spec.engine_options.unset_env:
         env.pop(name, None)

@@ -30,6 +30,12 @@ _WITHOUT_SECRETS = ("/usr", "/lib", "/var/log", "/etc/ssl/certs", "/etc/passwd",
 """Parts of the system that give nothing away if they are mounted read-only."""
 _LOCAL_LOG_OPTIONS = "max-size max-file compress mode max-buffer-size tag labels labels-regex env env-regex".split()
 """Options of log drivers that name no destination."""
+_HARMLESS_OPTIONS = (
+    *("platform", "cpuset", "domainname", "dns_search", "dns_opt", "unset_env", "endpoint_mode", "volume_image"),
+    *("blkio_config", "cpu_period", "cpu_quota", "cpu_rt_period", "cpu_shares", "mem_swappiness", "storage_opt"),
+    *("mac_address", "check_times", "pull_interval_s"),
+)
+"""The engine options that only concern the service itself."""
 
 
 class AdminPart(NamedTuple):
@@ -109,6 +115,8 @@ def _network(name: str, network: Network) -> str:
         return f"joins the network {name}, whose name is not that of the stack"
     if network.driver not in ("", "bridge", "overlay") or network.driver_opts or network.subnets:
         return f"creates the network {name} with a driver, options or addresses"
+    if network.ipam_driver or network.ipam_options or network.endpoint_opts:
+        return f"uses the network {name} with options for its drivers"
     return ""
 
 
@@ -199,10 +207,11 @@ def _engine_options(spec: ServiceSpec, _: Stack) -> Parts:
     for key, owner in (("ipc", options.ipc_of), ("pid", options.pid_of)):
         if owner:  # The processes of the other container may be privileged.
             yield AdminPart(f"has {key}: {owner}", controls_machine=key == "pid")
-    judged = ("post_start", "pre_stop", "ipc_of", "pid_of")
-    harmless = "platform", "cpuset", "domainname", "dns_search", "dns_opt", "unset_env", "endpoint_mode", "volume_image"
-    allowed = (*harmless, *judged)
-    usual = EngineOptions(cgroup=options.cgroup if options.cgroup == "private" else "")
+    allowed = (*_HARMLESS_OPTIONS, "post_start", "pre_stop", "ipc_of", "pid_of")
+    usual = EngineOptions(
+        cgroup=options.cgroup if options.cgroup == "private" else "",
+        oom_score_adj=max(options.oom_score_adj, 0),
+    )
     for name in EngineOptions.__struct_fields__:
         if name not in allowed and getattr(options, name) != getattr(usual, name):
             yield AdminPart(f"has {name}", _encoded(getattr(options, name)))

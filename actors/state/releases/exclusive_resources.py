@@ -66,9 +66,14 @@ def _compare_networks(stack: str, old: NamedSpec, new: NamedSpec) -> Iterator[Co
             continue
         their_names = _list_names(stack, new, theirs)
         yield from [("name", alias) for alias in _list_names(stack, old, ours) if alias in their_names]
-        for address in (ours.ipv4_address, ours.ipv6_address):
-            if address and address in (theirs.ipv4_address, theirs.ipv6_address):
-                yield "address", address
+        their_addresses = _list_addresses(new.spec, theirs)
+        yield from [("address", address) for address in _list_addresses(old.spec, ours) if address in their_addresses]
+
+
+def _list_addresses(spec: ServiceSpec, network: Network) -> list[str]:
+    """List the fixed addresses that a service has in a network."""
+    mac_address = network.mac_address or spec.engine_options.mac_address
+    return [*filter(None, (network.ipv4_address, network.ipv6_address, mac_address, *network.link_local_ips))]
 
 
 def _list_networks(stack: str, spec: ServiceSpec) -> list[tuple[str, Network]]:

@@ -93,10 +93,7 @@ def remove_overdue(tables: ClusterTables, change: Change) -> None:
 def spec_beside(name: str, spec: ServiceSpec) -> ServiceSpec:
     """Build the spec of a temporary service from the spec of its source. The replica only sleeps, because the command
     is started in it once the user is connected. It has a time limit, in case nobody removes it."""
-    networks = {
-        name: msgspec.structs.replace(network, aliases=(), ipv4_address="", ipv6_address="")
-        for name, network in spec.networks.items()
-    }
+    networks = {name: network.anonymously() for name, network in spec.networks.items()}
     return ServiceSpec(
         **{field: getattr(spec, field) for field in _SAME},
         mode="replicated-job",
@@ -109,5 +106,5 @@ def spec_beside(name: str, spec: ServiceSpec) -> ServiceSpec:
         networks=networks,
         healthcheck=Healthcheck(disable=True),
         stop_signal="SIGKILL",
-        engine_options=msgspec.structs.replace(spec.engine_options, post_start=(), pre_stop=()),
+        engine_options=msgspec.structs.replace(spec.engine_options, post_start=(), pre_stop=(), mac_address=""),
     )

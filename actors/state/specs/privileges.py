@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from hashlib import sha256
 
-from .containers import Mount, security_option
+from .containers import EngineOptions, Mount, security_option
 from .service import ServiceSpec
 
 POWERFUL = frozenset({"ALL", "BPF", "DAC_READ_SEARCH", "SYS_ADMIN", "SYS_MODULE", "SYS_PTRACE", "SYS_RAWIO"})
@@ -37,6 +37,10 @@ def privileges_of(spec: ServiceSpec) -> Iterator[tuple[str, str]]:
             yield f"{key}=host", f"sharing a namespace with the machine ({key}: host)"
     for rule in options.device_cgroup_rules:
         yield f"device_cgroup_rules={rule}", f"access to the devices {rule}"
+    yield from _list_engine_privileges(options)
+    for mount in spec.volumes:
+        if mount.read_only and mount.recursive == "writable":  # A permission to read the directory is not enough.
+            yield f"recursive=writable@{mount.source}", f"writing to the mounts below {mount.source}"
     for capability in spec.cap_add:
         if (name := capability.upper().removeprefix("CAP_")) in POWERFUL:
             yield f"cap_add={name}", f"the capability {capability}"
@@ -52,6 +56,24 @@ def privileges_of(spec: ServiceSpec) -> Iterator[tuple[str, str]]:
             yield f"security_opt={name}:{value}", f"security_opt {option}"
         if name == "seccomp" and value.startswith("{"):  # It can allow as much as none.
             yield f"security_opt=seccomp@{_digest(value)}", "a seccomp profile"
+
+
+def _list_engine_privileges(options: EngineOptions) -> Iterator[tuple[str, str]]:
+    """Yield the settings with which a container escapes its limits, or starves the machine's other programs."""
+    if options.cgroup_parent:
+        yield f"cgroup_parent={options.cgroup_parent}", f"the control group {options.cgroup_parent} (cgroup_parent)"
+    if options.cpu_rt_runtime:
+        yield "cpu_rt_runtime", "real-time scheduling (cpu_rt_runtime)"
+    if options.oom_kill_disable:
+        yield "oom_kill_disable", "surviving when memory runs out (oom_kill_disable)"
+    if options.oom_score_adj < 0:
+        yield "oom_score_adj", "outliving other programs when memory runs out (oom_score_adj)"
+    for name, value in options.annotations.items():  # They instruct runtimes, their hooks, and systemd.
+        yield f"annotations={name}@{_digest(value)}", f"the annotation {name}"
+    for request in options.device_requests:
+        if not request.is_for_gpus:
+            devices = ", ".join(request.device_ids or request.capabilities)
+            yield f"device_requests={request.driver}:{devices}", f"the device {devices}"
 
 
 def _digest(text: str) -> str:

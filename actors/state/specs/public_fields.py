@@ -36,12 +36,18 @@ PUBLIC = frozenset(
         *_list_paths("placement", "taken_over.nodes guarded.nodes guarded.ports"),
         *_list_paths("placement", "platforms.os platforms.arch affinities.constraint affinities.service"),
         *_list_paths("volumes", "type source target options driver driver_opts.type driver_opts.device"),
+        *_list_paths("volumes", "subpath recursive"),
         *_list_paths("networks.*", "aliases ipv4_address ipv6_address driver"),
+        *_list_paths("networks.*", "ipam_driver mac_address link_local_ips interface_name"),
         *_list_paths("networks.*.subnets", "subnet gateway ip_range aux_addresses.*"),
         *_list_paths("backups", "volume to schedule time_zone project_path"),
         *_list_paths("engine_options", "platform runtime cpuset cgroup userns_mode uts ipc_of pid_of volume_image"),
         *_list_paths("engine_options", "domainname dns_search dns_opt endpoint_mode device_cgroup_rules unset_env"),
         *_list_paths("engine_options", "post_start.user post_start.working_dir pre_stop.user pre_stop.working_dir"),
+        *_list_paths("engine_options", "cgroup_parent mac_address"),
+        *_list_paths("engine_options.device_requests", "driver device_ids capabilities"),
+        *_list_paths("engine_options.blkio_config", "weight_device.path device_read_bps.path device_read_iops.path"),
+        *_list_paths("engine_options.blkio_config", "device_write_bps.path device_write_iops.path"),
     }
 )
 _MAPS = ("depends_on", "networks", "networks.*.subnets.aux_addresses")

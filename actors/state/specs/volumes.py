@@ -19,7 +19,7 @@ import msgspec
 from .containers import Mount, name_in_stack
 from .directories import contains, is_data, is_directory, normalized
 from .placeholders import SLOT as SLOT
-from .service import Placement, ServiceSpec
+from .service import Placement, ServiceSpec, has_fixed_address
 
 LOST = "lost"
 """A placeholder for the engine of a volume whose data only exists as a backup. If the volume is also `is_chosen`, an
@@ -170,8 +170,7 @@ def _is_in_memory(mount: Mount) -> bool:
 def may_overlap(located: ServiceSpec) -> bool:
     """Check whether a replica may run beside its successor on another host. This requires that it is not bound to data,
     a node or an address, and that its runs are not counted."""
-    has_address = any(network.ipv4_address or network.ipv6_address for network in located.networks.values())
-    is_bound = isinstance(located.placement, Located) or has_address
+    is_bound = isinstance(located.placement, Located) or has_fixed_address(located)
     return located.mode == "replicated" and located.cluster is None and not is_bound
 
 

@@ -326,7 +326,7 @@ class ClusterTables:
         nodes, spec = self.nodes, service.spec
         names_models = bool(service.spec.reservations.gpu_models)
         has_rules = bool(spec.placement.all_constraints or spec.placement.platforms)
-        is_bound = names_models or has_rules or nodes.minds_runtime(spec)
+        is_bound = names_models or has_rules or nodes.minds_runtime(spec) or spec.engine_options.shares_gpus
         if not spec.is_global and not nodes.has_draining and not is_bound:
             return service.replicas, 0
         allowed, replicas = nodes.suitable(spec), self.replicas_of(service)

@@ -134,6 +134,8 @@ def _filters(volumes: VolumeTable, room: Room, spec: ServiceSpec, held: Ints) ->
             yield Filter("resource", name), room.free(name) >= units
     if needs.gpus:
         yield from _gpu_filters(room, needs)
+    if spec.engine_options.shares_gpus:
+        yield Filter("gpu"), nodes.likely_with_gpus()
     if not nodes.meeting(placement).all():
         for rule in placement.constraints:
             yield Filter("constraint", rule[:80]), nodes.meeting(Placement(constraints=(rule,)))

@@ -430,7 +430,15 @@ class NodeTable:
     def suitable(self, spec: ServiceSpec) -> Mask:
         """bool[nodes]: whether a node can and may have replicas of the service. Must not be changed."""
         allowed = self.allowed(spec.placement)
+        if spec.engine_options.shares_gpus:
+            allowed = allowed & self.likely_with_gpus()
         return allowed & self.running(spec) if self.minds_runtime(spec) else allowed
+
+    def likely_with_gpus(self) -> Mask:
+        """bool[nodes]: whether a node declares GPUs. If no node does, any node may have some, and its engine
+        decides."""
+        has_gpus: Mask = (self.devices().count > 0) & self.is_present
+        return has_gpus if has_gpus.any() else ~has_gpus
 
     def minds_runtime(self, spec: ServiceSpec) -> bool:
         """Whether some nodes may not support the runtime of the service's replicas."""

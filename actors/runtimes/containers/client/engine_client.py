@@ -50,6 +50,11 @@ class EngineClient(APIClient):  # type: ignore[misc]
             config = {**config, "Labels": {**(config.get("Labels") or {}), KEPT_VOLUMES: kept}}
         return super().create_container_from_config(config, *arguments, **options)
 
+    def connect_endpoint(self, container: str, network: str, endpoint: Mapping[str, Any]) -> None:
+        """Connect a container to a network with settings in the API's format, of which the SDK only knows some."""
+        body = {"Container": container, "EndpointConfig": endpoint}
+        self._raise_for_status(self._post_json(self._url("/networks/{0}/connect", network), data=body))
+
     def remove_container(self, container: str, v: bool = False, link: bool = False, force: bool = False) -> None:
         volumes = self._find_own_volumes(container) if v and self.is_podman else []
         super().remove_container(container, v=v and not self.is_podman, link=link, force=force)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ....state.specs.containers import Healthcheck
+from msgspec.structs import asdict, replace
+
+from ....state.specs.containers import CheckTimes, Healthcheck
 
 _NANO = 1_000_000_000
 
@@ -25,3 +27,10 @@ def image_healthcheck(config: Mapping[str, Any]) -> Healthcheck | None:
         start_period_s=check.get("StartPeriod", 0) / _NANO,
         start_interval_s=check.get("StartInterval", 0) / _NANO or usual.start_interval_s,
     )
+
+
+def with_times(check: Healthcheck | None, times: CheckTimes | None) -> Healthcheck | None:
+    """Apply the times that a spec has for the image's check."""
+    if check is None or times is None:
+        return check
+    return replace(check, **{name: value for name, value in asdict(times).items() if value})

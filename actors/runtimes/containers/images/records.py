@@ -13,16 +13,18 @@ from ....storage.durable_files import make_folder, replace_file
 from ....storage.expendable_files import read_expendable
 
 _Content = TypeVar("_Content")
+MAX_TIMES = 1_000
 
 
 class ImageRecords:
-    """Stores the pulled images in `file`, and the names, builds and holds in three files next to it."""
+    """Stores the pulled images in `file`, and the names, builds, holds and times of pulls in files next to it."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
         self._names_file = file.with_name(f"{file.stem}-names.json")
         self._builds_file = file.with_name(f"{file.stem}-builds.json")
         self._holds_file = file.with_name(f"{file.stem}-holds.json")
+        self._times_file = file.with_name(f"{file.stem}-times.json")
         self._lock = Lock()
 
     def pulled(self) -> set[str]:
@@ -37,6 +39,15 @@ class ImageRecords:
     def remove(self, *entries: str) -> None:
         with self._lock:
             _write(self._file, sorted(self.pulled().difference(entries)))
+
+    def pulled_s(self, tag: str) -> float:
+        """Return when a tag with a pull interval was last pulled, in seconds since 1970, or 0."""
+        return _read(self._times_file, dict[str, float], {}).get(tag, 0.0)
+
+    def set_pulled(self, tag: str, time_s: float) -> None:
+        with self._lock:
+            others = [item for item in _read(self._times_file, dict[str, float], {}).items() if item[0] != tag]
+            _write(self._times_file, dict([*others, (tag, time_s)][-MAX_TIMES:]))
 
     def builds(self) -> dict[str, str]:
         """Return the IDs of the images that deployments have built, by tag. The one that was used last comes last."""

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import tarfile
+import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
-from ....state.specs.containers import Healthcheck
+from ....state.specs.containers import EngineOptions, Healthcheck
 from ....state.specs.service import ServiceSpec
 from ....state.values.registry_logins import RegistryLogin
 from ....storage.disk_space import Disk
@@ -118,8 +119,8 @@ class Images:
             spec.pull_policy == "never"
             or (is_for(image, platform) and (spec.pull_policy == "missing" or "@" in reference))
         )
-        if image is None or not is_here:
-            found = self._pulled(reference, image, progress, platform)
+        if image is None or not is_here or (spec.pull_policy == "missing" and self._is_due(spec, reference, image)):
+            found = self._pulled(reference, image, progress, spec.engine_options)
             result = pinned_name(reference, found)
         else:
             found = image
@@ -129,6 +130,14 @@ class Images:
             self._note_meaning(with_tag(name), pinned, found)
         self._holds.hold(str(found["Id"]), pinned or result)
         return result
+
+    def _is_due(self, spec: ServiceSpec, reference: str, image: dict[str, Any] | None) -> bool:
+        """Check whether the pull interval has passed for an image that has come from a registry."""
+        interval_s = spec.engine_options.pull_interval_s
+        if not interval_s or image is None or "sha256:" in reference:
+            return False
+        is_recent = 0 <= time.time() - self._records.pulled_s(reference) < interval_s
+        return not is_recent and "@" in self._name_to_pin(reference, image)
 
     def _name_to_pin(self, reference: str, image: dict[str, Any], *, is_marked: bool = False) -> str:
         """Return the digest of an image that is here, or its ID if no registry has that digest."""
@@ -186,15 +195,15 @@ class Images:
 
     def newest(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], pinned: str) -> str:
         """Return the image that the name in the spec refers to now. This is `pinned`, the image that the service runs,
-        unless the registry has a different image (`pull_policy: always`), or the name was reassigned on this
-        machine."""
+        unless the registry has a different image (`pull_policy: always`, or an interval that has passed), or the name
+        was reassigned on this machine."""
         reference = with_tag(spec.image)
         image = self._inspect(reference)
         before = self._records.other_meaning(reference, pinned)
         is_removed = image is None and before is None and spec.pull_policy == "missing"
-        if spec.pull_policy == "always" or is_removed:
+        if spec.pull_policy == "always" or is_removed or self._is_due(spec, reference, image):
             try:
-                image = self._pulled(reference, image, progress, spec.engine_options.platform)
+                image = self._pulled(reference, image, progress, spec.engine_options)
                 before = None
             except EngineRefused:
                 is_local = image is not None and "@" not in self._name_to_pin(reference, image)
@@ -216,14 +225,16 @@ class Images:
         reference: str,
         before: dict[str, Any] | None,
         progress: Callable[[PullProgress], None],
-        platform: str,
+        options: EngineOptions,
     ) -> dict[str, Any]:
         known = self._records.pulled()
         is_ours = before is None or f"{reference} {before['Id']}" in known
         if before is None:
             # Recorded before the pull, so that a crash leaves no image that is never removed.
             self._records.add(reference)
-        self._downloads.pull(reference, platform, self.logins, progress)
+        self._downloads.pull(reference, options.platform, self.logins, progress)
+        if options.pull_interval_s:
+            self._records.set_pulled(reference, time.time())
         image = self._inspect(reference)
         if image is None:
             raise EngineRefused(f"image {reference} was pulled, but the engine does not have it")

@@ -68,6 +68,8 @@ def has_other_settings(found: Mapping[str, Any], wanted: Network, *, is_podman: 
     defaults."""
     if (bool(found.get("Internal")), found.get("Driver") or "bridge") != (wanted.internal, wanted.driver or "bridge"):
         return True
+    if wanted.ipam_driver and wanted.ipam_driver != (found.get("IPAM") or {}).get("Driver"):
+        return True
     if wanted.enable_ipv6 and not found.get("EnableIPv6"):
         return True
     pools = [pool for pool in (found.get("IPAM") or {}).get("Config") or () if pool.get("Subnet")]

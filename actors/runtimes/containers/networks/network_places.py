@@ -67,6 +67,8 @@ def _find(
         raise _Ends(f"it is external, and each host has its own. Use `name: {name}` without `external` instead")
     if network.driver not in ("", "bridge"):
         raise _Ends(f"the driver {network.driver} does not connect hosts")
+    if network.ipam_driver:
+        raise _Ends(f"the driver {network.ipam_driver} assigns its addresses")
     subnets = [stated.subnet for stated in network.subnets if ":" not in stated.subnet]
     if len(subnets) > 1:
         raise _Ends("it has several IPv4 subnets")

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from ...interface import DesiredReplica
 from ..client.api import EngineApi, EngineFailure
 from ..compose_containers import COMPOSE
+from ..endpoints import read_endpoint
 from ..labels import LABEL
 from .bridges import name_docker_bridge
 from .local_replicas import decode_names
@@ -23,7 +24,7 @@ from .spanning_networks import asks_in_internal
 
 
 class _Endpoint(NamedTuple):
-    """A container, and the SDK's arguments for connecting it to the network again."""
+    """A container, and the settings for connecting it to the network again."""
 
     container: str
     settings: dict[str, Any]
@@ -55,7 +56,7 @@ def recreate_network(api: EngineApi, found: EngineNetwork, *, internal: bool) ->
     finally:
         for endpoint in endpoints:
             with suppress(EngineFailure), api.client() as client:
-                client.connect_container_to_network(endpoint.container, name, **endpoint.settings)
+                client.connect_endpoint(endpoint.container, name, endpoint.settings)
 
 
 def _list_endpoints(api: EngineApi, network: str, *, needs_names: bool) -> list[_Endpoint]:
@@ -75,19 +76,18 @@ def _list_endpoints(api: EngineApi, network: str, *, needs_names: bool) -> list[
         if network in joined:
             names = decode_names(row).networks.get(network, []) if needs_names else []
             endpoints.append(_read_endpoint(row, joined[network], names))
-    return sorted(endpoints, key=lambda endpoint: not endpoint.settings["ipv4_address"])
+    return sorted(endpoints, key=lambda endpoint: not (endpoint.settings["IPAMConfig"] or {}).get("IPv4Address"))
 
 
 def _read_endpoint(row: Mapping[str, Any], joined: Mapping[str, Any], names: list[str]) -> _Endpoint:
-    fixed = joined.get("IPAMConfig") or {}
-    ipv4, ipv6 = fixed.get("IPv4Address"), fixed.get("IPv6Address")
+    settings = read_endpoint(joined)
+    addresses = dict(settings.get("IPAMConfig", {}))
     if f"{LABEL}home" in (row["Labels"] or {}):
         # The proxy must not find another replica at the address that it knows.
-        ipv4, ipv6 = joined.get("IPAddress") or ipv4, joined.get("GlobalIPv6Address") or ipv6
-    aliases = dict.fromkeys([*(joined.get("Aliases") or ()), *names])
-    links = [tuple(link.split(":")) for link in joined.get("Links") or ()]
-    settings = {"aliases": [*aliases], "links": links or None, "ipv4_address": ipv4, "ipv6_address": ipv6}
-    return _Endpoint(row["Id"], settings)
+        current = {"IPv4Address": joined.get("IPAddress"), "IPv6Address": joined.get("GlobalIPv6Address")}
+        addresses |= {version: address for version, address in current.items() if address}
+    aliases = dict.fromkeys([*settings.get("Aliases", ()), *names])
+    return _Endpoint(row["Id"], settings | {"Aliases": [*aliases], "IPAMConfig": addresses or None})
 
 
 def _replace_in_docker(client: Any, found: EngineNetwork, *, internal: bool) -> None:

@@ -79,7 +79,7 @@ class SlotVolumes:
 
     def _labels(self, wanted: DesiredReplica, mount: Mount) -> dict[str, str]:
         owner = self._home, wanted.key.cluster, str(wanted.number), wanted.service, str(wanted.slot), mount.target
-        return label_slot_volume(owner)
+        return mount.labels | label_slot_volume(owner)
 
     def of_slot(self, cluster: str, service: str, slot: int) -> tuple[str, ...]:
         """List the names of a slot's anonymous volumes."""

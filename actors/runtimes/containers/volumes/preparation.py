@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from ....state.specs.containers import Mount, VolumeOwner
 from ....state.specs.service import ServiceSpec
 from ...interface import DesiredReplica, EngineRefused
-from ...resource_names import volume_name
 from ..client.api import EngineApi, EngineFailure
 from ..container_files import files_inside_mounts, tar_of_files
 from ..helper_containers import HelperContainers, machine_program
+from ..request_body import volume_mount
 from .host_paths import HostPaths
 
 _LABEL = "raftyard.preparation"
@@ -60,9 +60,9 @@ class VolumePreparation:
     def fill_volumes(self, replica: DesiredReplica) -> None:
         """Fill the empty volumes of a replica from its `volume_image`. Docker does so when it creates a container."""
         mounts = [
-            {"Type": "volume", "Source": volume_name(replica, mount), "Target": mount.target}
+            volume_mount(replica, replace(mount, read_only=False), nocopy=False)
             for mount in replica.spec.volumes
-            if mount.type == "volume" and mount.nocopy and not mount.owner
+            if mount.type == "volume" and mount.nocopy and not (mount.owner or mount.stays_empty)
         ]
         try:
             with self._helper({"Image": replica.spec.engine_options.volume_image, "HostConfig": {"Mounts": mounts}}):

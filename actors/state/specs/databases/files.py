@@ -164,7 +164,7 @@ def _find_common_files(database: Database, spec: ServiceSpec, stack: str, words:
     below = path.removeprefix(normalized(mount.target))
     return DatabaseFiles(
         mount=mount,
-        location=name_of(mount, stack) + below,
+        location=name_of(mount, stack) + (mount.subpath and f"/{mount.subpath}") + below,
         database=database,
         is_server=True,
         own_folder=_name_folder(below) if stated else "",
