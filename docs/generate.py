@@ -4,7 +4,8 @@ A comment in a page says what belongs in the table below it:
 
     <!-- fields: image command -->     these fields of a service's spec, with their parts
     <!-- requests: volumes tokens -->  requests whose path begins with one of these words, after the cluster
-    <!-- compose-keys: * -->           the keys of a service in a Compose file, by what the parser does with them
+    <!-- compose-keys: * -->           the Compose keys that work differently, from tests/support/compose_keys.py
+    <!-- refused-keys: * -->           the Compose keys that are refused, from the same file
     <!-- node-requests: * -->          requests on the ports of nodes
     <!-- commands: * -->               the commands of `raftyard`
     <!-- problems: * -->               the kinds of problems that the status reports
@@ -19,7 +20,7 @@ from __future__ import annotations
 import json
 import re
 import runpy
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing
 from http.client import HTTPConnection
 from pathlib import Path
@@ -27,7 +28,6 @@ from typing import Any, NamedTuple
 
 import click
 
-from raftyard.actors.parsing.compose.document import service_keys
 from raftyard.actors.problems.kinds import KINDS
 from raftyard.actors.state.specs.service import TEMPLATE
 from raftyard.api import NodePort, create_server
@@ -76,12 +76,24 @@ def command_line_pages() -> dict[Path, str]:
 
 
 def compose_keys_page() -> dict[Path, str]:
-    """The page about Compose keys, with the keys that the parser knows."""
+    """The page about Compose keys, with the lists against which the tests check Compose's schema."""
     file = FOLDER / "compose-keys.md"
-    rows = [
-        Row(effect, (effect, ", ".join(f"`{key}`" for key in sorted(keys)))) for effect, keys in service_keys().items()
-    ]
-    return {file: with_tables(file.read_text(encoding="utf-8"), "compose-keys", ("status", "keys"), rows)}
+    lists = runpy.run_path(str(FOLDER.parent / "tests/support/compose_keys.py"))
+    different = [Row("", (_name_keys(row.keys.split()), row.behaviour)) for row in lists["DIFFERENCES"]]
+    page = with_tables(file.read_text(encoding="utf-8"), "compose-keys", ("keys", "difference"), different)
+    return {file: with_tables(page, "refused-keys", ("keys",), [Row("", (_name_keys(lists["REFUSED"]),))])}
+
+
+def _name_keys(keys: Iterable[str]) -> str:
+    """Name Compose keys as they are written in a service, or with the top-level key that they are below."""
+    names = []
+    for key in keys:
+        top, _, below = key.removesuffix(".*").partition(".")
+        if top == "services":
+            names.append(f"`{below}`")
+        else:
+            names.append(f"`{top}.NAME.{below}`" if below else f"top-level `{top}`")
+    return ", ".join(names)
 
 
 def openapi_documents() -> tuple[Json, Json]:

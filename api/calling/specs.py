@@ -223,6 +223,9 @@ class Mount(TypedDict, total=False):
     shared: bool
     owner: VolumeOwner | None
     nocopy: bool
+    subpath: str
+    recursive: Literal["", "disabled", "writable", "readonly"]
+    labels: Mapping[str, str]
 
 
 class VolumeOwner(TypedDict, total=False):
@@ -252,6 +255,15 @@ class Network(TypedDict, total=False):
     driver_opts: Mapping[str, str | None] | None
     subnets: Sequence[Subnet] | None
     enable_ipv6: bool | None
+    ipam_driver: str | None
+    ipam_options: Mapping[str, str | None] | None
+    labels: Mapping[str, str | None] | None
+    mac_address: str | None
+    link_local_ips: list[str] | tuple[str, ...] | None
+    interface_name: str | None
+    priority: int | None
+    gw_priority: int | None
+    endpoint_opts: Mapping[str, str | None] | None
 
 
 class Subnet(TypedDict, total=False):
@@ -303,6 +315,22 @@ class EngineOptions(TypedDict, total=False):
     ipc_of: str | None
     pid_of: str | None
     volume_image: str | None
+    annotations: Mapping[str, str | None] | None
+    blkio_config: BlockIo | None
+    cgroup_parent: str | None
+    cpu_period: int | None
+    cpu_quota: int | None
+    cpu_rt_period: int | None
+    cpu_rt_runtime: int | None
+    cpu_shares: int | None
+    mac_address: str | None
+    mem_swappiness: int | None
+    oom_kill_disable: bool | None
+    oom_score_adj: int | None
+    storage_opt: Mapping[str, str | None] | None
+    device_requests: Sequence[DeviceRequest] | None
+    check_times: CheckTimes | None
+    pull_interval_s: float | None
 
 
 class StartCommand(TypedDict, total=False):
@@ -311,6 +339,41 @@ class StartCommand(TypedDict, total=False):
     working_dir: str
     privileged: bool
     env: Mapping[str, str]
+
+
+class BlockIo(TypedDict, total=False):
+    weight: int | None
+    weight_device: Sequence[DiskWeight] | None
+    device_read_bps: Sequence[DiskRate] | None
+    device_read_iops: Sequence[DiskRate] | None
+    device_write_bps: Sequence[DiskRate] | None
+    device_write_iops: Sequence[DiskRate] | None
+
+
+class DiskWeight(TypedDict, total=False):
+    path: Required[str]
+    weight: Required[int]
+
+
+class DiskRate(TypedDict, total=False):
+    path: Required[str]
+    rate: Required[int]
+
+
+class DeviceRequest(TypedDict, total=False):
+    driver: str
+    count: int
+    device_ids: list[str] | tuple[str, ...]
+    capabilities: list[str] | tuple[str, ...]
+    options: Mapping[str, str]
+
+
+class CheckTimes(TypedDict, total=False):
+    interval_s: float | None
+    timeout_s: float | None
+    retries: int | None
+    start_period_s: float | None
+    start_interval_s: float | None
 
 
 class VolumeBackup(TypedDict, total=False):

@@ -21,8 +21,7 @@ services:
   web:
     image: shop:${TAG:-1}
     ports: [8443:443]
-    cpu_shares: 512
-    depends_on: [db]
+    depends_on: {db: {condition: service_started, required: false}}
     deploy: {replicas: 2}
   db:
     image: postgres:17
@@ -69,7 +68,7 @@ def test_a_stack_is_planned_deployed_shown_listed_and_removed(running, raftyard,
     assert planned.exit_code == 0, planned.output
     assert "3 to start" in planned.stdout
     assert "to apply exactly this plan, add: --version 0" in planned.stdout
-    assert "shop.yaml: ignored: cpu_shares (web)" in planned.stderr
+    assert "shop.yaml: services.web.depends_on.db.required is ignored" in planned.stderr
 
     deployed = raftyard("stack", "deploy", shop, "shop", "--version", "0")
     assert deployed.exit_code == 0

@@ -57,17 +57,21 @@ def make_spec(marker: str) -> dict[str, Any]:
             {"name": "old.test", "redirect": f"https://shop.test/{marker}"},
         ],
         "volumes": [
-            {"source": "data", "target": "/data"},
+            {"source": "data", "target": "/data", "labels": pairs},
             {"source": "share", "target": "/share", "driver_opts": {"type": "nfs", "o": f"addr={marker}"}},
         ],
-        "networks": {"back": {"driver_opts": pairs}},
+        "networks": {"back": dict.fromkeys(("driver_opts", "endpoint_opts", "ipam_options", "labels"), pairs)},
         "secrets": [{"target": "/run/secrets/motto", "content": marker}],
         "configs": [
             {"target": "/etc/motto", "content": marker},
             {"target": "/etc/binary", "content": b64encode(marker.encode()).decode(), "is_base64": True},
         ],
         "logging": {"driver": "syslog", "options": pairs},
-        "engine_options": {"post_start": [hook], "pre_stop": [hook]},
+        "engine_options": {
+            **dict.fromkeys(("post_start", "pre_stop"), [hook]),
+            **dict.fromkeys(("annotations", "storage_opt"), pairs),
+            "device_requests": [{"count": -1, "capabilities": ["gpu"], "options": pairs}],
+        },
         "backups": [backup | {"before": ["dump", marker], "env": {"AWS_DEFAULT_REGION": marker}}],
     }
 

@@ -39,7 +39,7 @@ def docker_config(tmp_path, monkeypatch):
 
 
 def test_a_note_is_printed_when_it_becomes_true(shop):
-    web = QUICK | {"volumes": ["./data:/data"], "isolation": "hyperv", "environment": ["A=${UNSET_A}"]}
+    web = QUICK | {"volumes": ["./data:/data"], "network_mode": "bridge", "environment": ["A=${UNSET_A}"]}
     shop._engine.refuses_mounts = ""
     shop.write(web=web)
     first = shop.run("up").stderr

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from raftyard.actors.parsing.compose import values
-from raftyard.actors.parsing.compose.document import service_keys
+from raftyard.actors.state.specs.containers import EngineOptions
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +32,7 @@ from raftyard.actors.requests import ChangeStack
 from raftyard.actors.state.access.admin_parts import admin_parts
 from raftyard.actors.state.values.commands import rules_for
 
-document = {"services": {"web": {"image": "nginx", "cgroup_parent": "shop.slice"}}}
+document = {"services": {"web": {"image": "nginx", "cpu_count": 2}}}
 with Virtual() as system:
     start_orchestrator(system, OrchestratorSettings(nodes=1))
     stack = system.ask(cluster_actor("0"), ChangeStack(stack="shop", body=document), timeout_s=10)
@@ -62,7 +62,7 @@ def changed_copy(folder: Path) -> None:
 
 
 def test_the_key_of_the_exercise_is_still_unsupported() -> None:
-    assert "cgroup_parent" in service_keys()["ignored"]
+    assert "cpu_count" not in EngineOptions.__struct_fields__
 
 
 def test_the_readers_in_the_table_exist() -> None:
@@ -80,13 +80,13 @@ def test_a_new_compose_key_reaches_docker(tmp_path: Path) -> None:
     assert ran.returncode == 0, ran.stderr
     assert len(EDITS) == DIFF.count("--- ") == 6
     assert json.loads(ran.stdout.splitlines()[-1]) == {
-        "stored": {"cgroup_parent": "shop.slice"},
+        "stored": {"cpu_count": 2},
         "warnings": [],
         "rules": max(json.loads(RELEASED_RULES.read_text())["numbers"].values()) + 1,
-        "needs_admin": ["has cgroup_parent"],
+        "needs_admin": ["has cpu_count"],
     }
 
-    command = [sys.executable, "-m", "pytest", "-q", f"raftyard/{TEST_FILE}", "-k", "CgroupParent"]
+    command = [sys.executable, "-m", "pytest", "-q", f"raftyard/{TEST_FILE}", "-k", "CpuCount"]
     tested = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
 
     assert tested.returncode == 0 and "1 passed" in tested.stdout, tested.stdout

@@ -230,10 +230,11 @@ def test_failing_containers_and_ignored_keys_are_found_while_compose_serves(note
     refusal = notes.run("raftyard up --yes", code=1)
     assert "| wrong port" in refusal and "notes-app-1 keeps crashing" in refusal and "stopping" not in refusal
 
-    advised = "db: {healthcheck: {disable: true}, mac_address: '02:42:ac:11:00:09'}, app: {deploy: {replicas: 0}}"
+    optional = "depends_on: {db: {condition: service_started, required: false}}"
+    advised = f"db: {{healthcheck: {{disable: true}}}}, app: {{deploy: {{replicas: 0}}, {optional}}}"
     notes.write(f"services: {{{advised}}}", "compose.override.yaml")
     said = notes.run("raftyard up --yes")
-    assert said.count("mac_address") == 1 and said.index("mac_address") < said.index("Docker Compose is running")
+    assert said.count("db.required") == 1 and said.index("db.required") < said.index("Docker Compose is running")
 
 
 @pytest.mark.release("takeovers")

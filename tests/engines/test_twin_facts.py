@@ -97,19 +97,21 @@ def test_docker_says_the_same_after_a_takeover_and_a_release(tmp_path: Path, mon
 
 
 LOOK_INSIDE = """
+exec 2>/dev/null
 ip -o link | grep -o '^[0-9]*: [a-z0-9]*\\|ether 02:00:00:00:00:..' | cut -d' ' -f2 | sort
 ip route | grep -c 'default via 172.29.8.1 '
-grep -E ' /(run|scratch|flat|public|uploads) ' /proc/mounts | cut -d' ' -f2- | sort
+grep -E ' /(spool|scratch|flat|public|uploads) ' /proc/mounts | cut -d' ' -f2- | sort
 ls /usr /uploads
 cat /proc/self/oom_score_adj /etc/hook /etc/motto /colour /settings /run/secrets/*
 stat -c '%n %u %g %a' /etc/motto /colour /run/secrets/colour
 """
 """Prints what Docker does not describe, or describes in several notations."""
-CHOSEN_BY_DOCKER = (
-    r"\.Mounts\[/cache\]\.(Name|Source)$",
-    r"(default|back|shop_front)\.(IPAM\.Config|Gateway$)",
+NOT_COMPARED = (
+    r"\.Mounts\[/cache\]\.(Name|Source)$",  # Anonymous volumes have random names.
+    r"(default|back|shop_front)\.(IPAM\.Config|Gateway$)",  # Docker selects the subnets of these networks.
+    r"Mounts\[/scratch\]|Tmpfs\./scratch",  # Docker has two notations for a tmpfs.
+    r"^shop[-_][a-z]+\.Labels\.com\.docker\.compose\.",  # Compose marks the volumes and networks that it creates.
 )
-"""The name of an anonymous volume, and the addresses of networks without a subnet."""
 
 
 @pytest.fixture
@@ -128,28 +130,30 @@ def shop(server: TwinServer, tmp_path: Path) -> Iterator[TwinProject]:
     project.run("docker volume rm shop-outside")
 
 
-def observe(shop: TwinProject) -> dict[str, object]:
+def observe(shop: TwinProject, volumes: tuple[str, ...]) -> dict[str, object]:
     """Return what Docker says about the project, and what its containers see."""
-    facts = read_facts(shop)
+    facts = read_facts(shop, volumes)
     for name in shop.run("docker ps -f label=com.docker.compose.project=shop --format {{.Names}}").split():
         facts[f"{name} sees"] = shop.start(f"docker exec {name} sh -c {quote(LOOK_INSIDE)}").communicate()[0]
     return facts
 
 
-def compare_deployments(shop: TwinProject) -> dict[str, tuple[object, object]]:
+def compare_deployments(shop: TwinProject, *volumes: str) -> dict[str, tuple[object, object]]:
     """Deploy the project from scratch with each program, and return the differences that are not intended."""
     shop.run("docker compose up -d --wait")
-    under_compose = observe(shop)
+    under_compose = observe(shop, volumes)
     shop.run("docker compose down --volumes --timeout 0")
     output = shop.run("raftyard up --wait --yes")
     assert "ignored" not in output
     intended = [difference.facts for difference in DIFFERENCES if difference.facts]
-    return list_surprises(under_compose, observe(shop), *intended, *CHOSEN_BY_DOCKER)
+    surprises = list_surprises(under_compose, observe(shop, volumes), *intended, *NOT_COMPARED)
+    print(*surprises.items(), sep="\n")  # pytest shortens them.
+    return surprises
 
 
 @pytest.mark.image_store
 def test_the_keys_of_the_schema_give_the_same_containers_mounts_and_networks(shop: TwinProject) -> None:
-    assert compare_deployments(shop) == {}
+    assert compare_deployments(shop, "shop-data", "shop_empty") == {}
 
 
 @pytest.mark.image_store
@@ -159,11 +163,12 @@ def test_the_newest_keys_are_equal_or_refused_before_a_container_stops(shop: Twi
     version = shop.run("docker version --format {{.Server.Version}}")
     if tuple(map(int, re.findall(r"\d+", version)[:2])) >= (28, 1):
         shop.write(file)
-        assert compare_deployments(shop) == {}
+        assert compare_deployments(shop, "shop-outside") == {}
         return
     shop.write(re.sub("interface_name: lan0, |subpath: uploads|recursive: readonly", "", file))
     shop.up()
     assert "`networks.gw_priority` needs Docker 28" in shop.start("raftyard status").communicate()[0]
+    assert "02:00:00:00:00:02" in shop.run("docker exec shop-recent-1 ip link")
     before = shop.inspect("shop-recent-1")["State"]
 
     shop.write(file)
@@ -197,5 +202,7 @@ def read_hardware(shop: TwinProject, service: str) -> dict[str, object]:
     config = shop.inspect(f"shop-{service}-1").get("HostConfig", {})
     hardware = {name: config[name] or None for name in config if re.match("Blkio|CpuReal|StorageOpt|Priv", name)}
     if requests := config.get("DeviceRequests"):
-        hardware["DeviceRequests"] = sorted(json.dumps({key: part or None for key, part in request.items()}) for request in requests)
+        hardware["DeviceRequests"] = sorted(
+            json.dumps({key: part or None for key, part in request.items()}) for request in requests
+        )
     return hardware

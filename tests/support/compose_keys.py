@@ -66,6 +66,12 @@ DIFFERENCES = (
         r"\.(Mounts|Volumes)[\[.](/run/secrets|/settings)",
     ),
     Difference(
+        "services.links services.volumes_from",
+        "A link's name works for all services in its networks. `volumes_from` mounts the volumes in the other "
+        "service's `volumes`, and the other service must be in the same file.",
+        r"\.Links\[|\.Aliases\[till\]|\.VolumesFrom\[|scheduled-1\..*\.config-hash$",
+    ),
+    Difference(
         "services.use_api_socket",
         "It mounts Docker's socket, but does not pass on your registry logins.",
     ),
@@ -99,9 +105,9 @@ DIFFERENCES = (
         "A number is [reserved on a node](placement.md#gpus), which has to declare its GPUs and generic resources.",
     ),
     Difference(
-        "services.cpu_count services.cpu_percent networks.attachable",
-        "They are not passed on, because they only have an effect on Windows or in Swarm.",
-        r"\.(CpuCount|CpuPercent|Attachable)$",
+        "services.cpu_count services.cpu_percent services.isolation networks.attachable",
+        "They only have an effect on Windows or in Swarm, and are dropped. `isolation` has to be `default`.",
+        r"\.(CpuCount|CpuPercent|Isolation|Attachable)$",
     ),
 )
 

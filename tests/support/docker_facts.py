@@ -24,11 +24,12 @@ INTENDED = {
 _LISTS = {"container": "ps -q", "network": "network ls -q", "volume": "volume ls -q"}
 
 
-def read_facts(project) -> dict[str, object]:
-    """Ask Docker about a `MovingProject`."""
+def read_facts(project, volumes: tuple[str, ...] = ()) -> dict[str, object]:
+    """Ask Docker about a `MovingProject`. Name the `volumes` that Raftyard has created, which lack Compose's labels."""
     facts: dict[str, object] = {}
     for kind, command in _LISTS.items():
         names = project.run(f"docker {command} -f label=com.docker.compose.project={project.folder.name}").split()
+        names += volumes if kind == "volume" else ()
         for thing in json.loads(project.start(f"docker {kind} inspect {' '.join(names)}").communicate()[0]):
             facts |= _flatten(thing, thing["Name"].lstrip("/"))
     return {path: value for path, value in facts.items() if not INCIDENTAL.search(path)}

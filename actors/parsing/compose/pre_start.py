@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
-from ...state.specs.containers import AS_VOLUME
+from ...state.specs.containers import AS_VOLUME, NO_COPY
 from ...state.specs.placeholders import SLOT
 from ..errors import InvalidCall
 from .extensions import OURS
@@ -139,8 +139,10 @@ def _fill_volumes_once(step: Draft, service: Draft, *, is_first: bool) -> None:
 
 def _is_filled(mount: Mapping[str, Any]) -> bool:
     """Check whether a mount gets the files of the image while it is empty."""
-    is_volume = mount.get("type", "volume") == "volume" or AS_VOLUME in mount.get("options", "").split(",")
-    return is_volume and not mount.get("nocopy")
+    options = mount.get("options", "").split(",")
+    if mount.get("type") == "bind" and AS_VOLUME in options:
+        return not mount.get("nocopy")
+    return mount.get("type", "volume") == "volume" and NO_COPY not in options
 
 
 def _wait_for(draft: Draft, step: Draft) -> None:

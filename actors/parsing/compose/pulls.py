@@ -23,6 +23,8 @@ def read_pull_policy(service: Mapping[str, Any], draft: Draft) -> None:
     policy = _NAMED.get(policy, policy)
     if policy in ("always", "never", "missing"):
         draft.put("pull_policy", "pull_policy", policy)
+    elif service.get("build") and policy.startswith(("refresh", "every_")):
+        return  # The deployment has just built the image, and a registry may have a stranger's under its name.
     elif policy == "refresh":
         _put_interval(service.get("pull_refresh_after") or "0s", "pull_refresh_after", draft)
     elif policy.startswith("every_"):
@@ -38,5 +40,5 @@ def _put_interval(given: object, key: str, draft: Draft) -> None:
     if not _INTERVAL.fullmatch(interval):
         raise InvalidCall(path, f"{interval[:40]!r} is not a valid interval", "write for example 12h or 1w3d")
     interval_s = sum(int(count) * _UNITS_S[unit] for count, unit in _PART.findall(interval))
-    # In a spec, 0 means never. Unlike `always`, the shortest interval never asks a registry for a build.
+    # In a spec, 0 means never.
     draft.put("engine_options.pull_interval_s", key, max(interval_s, 0.001))

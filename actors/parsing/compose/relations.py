@@ -99,7 +99,9 @@ class Relations:
                 taken = {mount["target"] for mount in own}
                 shared = [mount for mount in drafts[other].get("volumes") or [] if mount["target"] not in taken]
                 if access == "ro":
-                    shared = [mount if mount.get("type") == "tmpfs" else mount | {"read_only": True} for mount in shared]
+                    shared = [
+                        mount if mount.get("type") == "tmpfs" else mount | {"read_only": True} for mount in shared
+                    ]
                 if shared:
                     draft.put("volumes", "volumes_from", own + shared)
 

@@ -162,7 +162,7 @@ FIELDS = [
     ({"mem_limit": "512m", "cpus": "0.5"}, "limits", {"cpu_milli": 500, "memory_mib": 512}),
     ({"deploy": {"resources": {"limits": {"memory": "512MiB"}}}}, "limits", {"memory_mib": 512}),
     ({"mem_reservation": "1g"}, "reservations", {"memory_mib": 1024}),
-    ({"gpus": "all"}, "reservations", {"gpus": 1}),
+    ({"gpus": "all"}, "engine_options", {"device_requests": [{"count": -1, "capabilities": ["gpu"]}]}),
     ({"gpus": [{"count": 2}]}, "reservations", {"gpus": 2}),
     ({"scale": 3}, "replicas", 3),
     ({"shm_size": "1gb"}, "shm_size_mib", 1024),

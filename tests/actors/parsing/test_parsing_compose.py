@@ -207,13 +207,14 @@ def test_ignored_keys_that_users_may_miss_are_reported_with_their_paths():
                     "build": ".",
                     "expose": ["80"],
                     "cpu_shares": 512,
+                    "network_mode": "bridge",
                     "oom_kill_disable": False,
                     "deploy": {"endpoint_mode": "vip"},
                 }
             },
         }
     )
-    assert sorted(found) == ["$.services.web.cpu_shares"]
+    assert sorted(found) == ["$.services.web.network_mode"]
     assert all(message.startswith("ignored: ") for message in found.values())
 
 

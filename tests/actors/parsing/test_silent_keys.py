@@ -9,6 +9,8 @@ SILENT = {
     "$.version": "Compose ignores it, too",
     "$.services.web.attach": "it only concerns the terminal of `docker compose up`",
     "$.services.web.develop": "it only concerns `docker compose watch`",
+    "$.services.web.cpu_count": "only Windows uses it",
+    "$.services.web.cpu_percent": "the same",
     "$.services.web.ports[0].name": "a description for people",
     "$.services.web.ports[0].app_protocol": "a description for people",
     "$.services.web.volumes[0].consistency": "only Docker Desktop uses it",
@@ -73,26 +75,20 @@ def test_containers_and_services_keep_all_labels():
 @pytest.mark.parametrize(
     ("web", "top", "place"),
     [
-        ({"annotations": {"a": "b"}}, {}, "annotations"),
-        ({"mem_swappiness": 0}, {}, "mem_swappiness"),
         ({"network_mode": "bridge"}, {}, "network_mode"),
-        ({"memswap_limit": "1g"}, {}, "memswap_limit"),
         ({"depends_on": {"db": {"required": False}}}, {}, "db.required"),
-        ({"gpus": [{"driver": "cdi", "count": 1}]}, {}, "gpus[0].driver"),
-        ({"volumes": ["data:/a:nocopy"]}, {}, "nocopy"),
         ({"volumes": ["data:/a:U"]}, {}, "volumes[0]"),
         (
             {"volumes": ["data:/a"]},
             {"volumes": {"data": {"driver_opts": {"type": "none", "o": "bind,noexec", "device": "/b"}}}},
             "driver_opts.o",
         ),
-        ({"volumes": ["data:/a"]}, {"volumes": {"data": {"labels": {"backup": "yes"}}}}, "data.labels"),
-        ({"networks": {"back": {"gw_priority": 1}}}, {}, "gw_priority"),
-        ({"networks": {"back": {"interface_name": "lan"}}}, {}, "interface_name"),
+        (
+            {"volumes": ["data:/a"]},
+            {"volumes": {"data": {"driver_opts": {"o": "bind", "device": "/b"}, "labels": {"keep": "yes"}}}},
+            "data.labels",
+        ),
         ({"networks": ["back"]}, {"networks": {"back": {"enable_ipv4": False}}}, "enable_ipv4"),
-        ({"networks": ["back"]}, {"networks": {"back": {"ipam": {"driver": "dhcp"}}}}, "ipam.driver"),
-        ({"networks": ["back"]}, {"networks": {"back": {"ipam": {"config": [{"gateway": "10.0.0.1"}]}}}}, "config[0]"),
-        ({"configs": ["site"]}, {"configs": {"site": {"content": "", "template_driver": "golang"}}}, "template_driver"),
     ],
 )
 def test_a_setting_that_is_not_followed_is_reported(web, top, place):

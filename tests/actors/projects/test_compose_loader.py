@@ -403,6 +403,17 @@ def test_other_files_are_read_as_compose_reads_them(tmp_path, text, service, fie
     assert getattr(spec_of(write(tmp_path, text), service), field) == value
 
 
+@pytest.mark.compose
+def test_files_that_compose_has_read_are_not_reported_as_ignored(tmp_path):
+    for name, content in FILES.items():
+        write(tmp_path, content, name)
+    file = write(tmp_path, "services: {web: {image: a, label_file: web.labels, env_file: web.env}}")
+
+    document = compose_loader.load(Sources(files=(str(file),)), "shop").document
+
+    assert read_stack("shop", document).ignored == ()
+
+
 @pytest.mark.parametrize("by_us", [False, True])
 def test_two_merges_are_refused_where_one_would_be_lost(tmp_path, monkeypatch, by_us):
     if by_us:

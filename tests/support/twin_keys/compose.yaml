@@ -52,6 +52,7 @@ services:
   limited:
     <<: *idle
     scale: 2
+    volumes: ["data:/data"]
     cpuset: "0"
     cpu_shares: 512
     cpu_period: 50000
@@ -76,7 +77,8 @@ services:
   scheduled:
     <<: *idle
     depends_on: {program: {condition: service_healthy, restart: true, required: true}}
-    links: ["program:counter"]
+    links: ["program:till"]
+    volumes_from: [limited]
     ipc: shareable
     annotations: {com.example.team: shop}
     deploy:
@@ -112,7 +114,6 @@ services:
   connected:
     <<: *idle
     command: httpd -f
-    mac_address: "02:00:00:00:00:01"
     expose: [3000]
     ports:
       - {name: web, mode: ingress, host_ip: 127.0.0.1, target: 80, published: "${WEB_PORT}", protocol: tcp, app_protocol: http}
@@ -132,7 +133,7 @@ services:
 
   stored:
     <<: *idle
-    tmpfs: ["/run:size=8m"]
+    tmpfs: ["/spool:size=8m"]
     configs:
       - {source: motto, target: /etc/motto, uid: "1000", gid: "1001", mode: 0440}
       - colour
@@ -146,14 +147,6 @@ services:
       - {type: bind, source: ./public, target: /public, bind: {propagation: rprivate, create_host_path: true, selinux: z}}
       - {type: bind, source: ./public, target: /flat, bind: {recursive: disabled, create_host_path: false}}
       - {type: tmpfs, target: /scratch, read_only: true, tmpfs: {size: 4m, mode: 0750}}
-
-  archive:
-    <<: *idle
-    volumes: ["data:/data"]
-
-  reader:
-    <<: *idle
-    volumes_from: ["archive:ro"]
 
   debugger:
     <<: *idle

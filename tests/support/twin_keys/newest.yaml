@@ -7,9 +7,10 @@ services:
     image: busybox:1
     command: sleep 1d
     stop_signal: SIGKILL
-    healthcheck: {test: "true", start_period: 30s, start_interval: 1s}
+    healthcheck: {test: "true", interval: 5s, start_period: 30s, start_interval: 1s}
+    mac_address: "02:00:00:00:00:02"
     networks:
-      back: {interface_name: lan0, mac_address: "02:00:00:00:00:02"}
+      back: {interface_name: lan0}
       front: {gw_priority: 10, mac_address: "02:00:00:00:00:03"}
     volumes:
       - {type: volume, source: outside, target: /uploads, volume: {subpath: uploads}}

@@ -22,7 +22,7 @@ from raftyard.actors.system import Live, Virtual
 
 SHOP = {
     "services": {
-        "web": {"image": "shop:1", "cpu_shares": 512, "deploy": {"replicas": 4}, "depends_on": ["db"]},
+        "web": {"image": "shop:1", "env_file": "web.env", "deploy": {"replicas": 4}, "depends_on": ["db"]},
         "db": {"image": "postgres:17"},
     },
 }
@@ -36,7 +36,7 @@ def deploy(yard: CheckedYard, document=SHOP, version: int | None = None):
 def test_a_stack_is_deployed_as_a_whole_and_tells_what_it_ignored(yard: CheckedYard):
     made = deploy(yard)
     assert [service["name"] for service in made["services"]] == ["shop_web", "shop_db"]
-    assert [warning["path"] for warning in made["warnings"]] == ["$.services.web.cpu_shares"]
+    assert [warning["path"] for warning in made["warnings"]] == ["$.services.web.env_file"]
     assert made["version"] == made["log_index"]
 
     yard.settle()
@@ -211,7 +211,7 @@ def test_a_stack_is_planned_before_it_is_deployed_on_either_clock(clock):
         planned = yard.ask(DescribePlan(body={"stack": {"name": "shop", "document": SHOP}}))
         assert (planned["version"], planned["summary"]["starts"]) == (0, 5)
         assert [step["services"] for step in planned["steps"]] == [["shop_db"], ["shop_web"]]
-        assert [warning["path"] for warning in planned["warnings"]] == ["$.services.web.cpu_shares"]
+        assert [warning["path"] for warning in planned["warnings"]] == ["$.services.web.env_file"]
 
         made = deploy(yard, version=planned["version"])
         yard.until(lambda: yard.ask(DescribeStack(stack="shop"))["placed"] == 5)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 from typing import Any
 
@@ -12,9 +13,11 @@ from raftyard.actors.runtimes.containers.client.api import EngineFailure
 from raftyard.actors.runtimes.containers.images.names import build_mark
 from raftyard.actors.runtimes.containers.images.store import Images
 from raftyard.actors.runtimes.interface import EngineRefused, WantedImage
+from raftyard.actors.state.specs.containers import EngineOptions
 from raftyard.actors.state.specs.service import ServiceSpec
 
 APP = "registry.example/app:1"
+DAILY = EngineOptions(pull_interval_s=86_400)
 
 
 class Machine:
@@ -346,3 +349,36 @@ def test_an_image_that_cannot_be_held_is_still_pinned(tmp_path: Path, registry: 
     machine.store.tag = refuse
     assert machine.pin(APP) == f"registry.example/app@{digest('one')}"
     assert "cannot be kept for rollbacks" in caplog.text
+
+
+def test_the_registry_is_asked_once_a_pull_interval_has_passed(
+    machine: Machine, registry: Registry, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first = machine.pin(APP, engine_options=DAILY)
+    registry.images[APP] = "two"
+    assert machine.newest(first, engine_options=DAILY) == first
+
+    tomorrow_s = time.time() + 86_401
+    monkeypatch.setattr(time, "time", lambda: tomorrow_s)
+    second = machine.newest(first, engine_options=DAILY)
+    assert second.endswith(digest("two"))
+
+    registry.images[APP] = "three"
+    assert machine.newest(second, engine_options=DAILY) == second
+
+
+def test_a_pull_interval_replaces_an_image_of_unknown_age(machine: Machine, registry: Registry) -> None:
+    machine.pin(APP)
+    registry.images[APP] = "two"
+
+    assert machine.pin(APP, engine_options=DAILY).endswith(digest("two"))
+
+
+def test_a_pull_interval_keeps_an_image_that_was_made_here(tmp_path: Path, registry: Registry) -> None:
+    machine = Machine(KINDS[0], tmp_path, registry)
+    machine.store.give_name(APP, "built")
+
+    build = machine.pin(APP, engine_options=DAILY)
+
+    assert machine.newest(build, engine_options=DAILY) == build
+    assert machine.store.contents() == {"built"}
