@@ -68,7 +68,8 @@ def make_spec(marker: str) -> dict[str, Any]:
         ],
         "logging": {"driver": "syslog", "options": pairs},
         "engine_options": {
-            **dict.fromkeys(("post_start", "pre_stop"), [hook]),
+            "post_start": [hook],
+            "pre_stop": [hook],
             **dict.fromkeys(("annotations", "storage_opt"), pairs),
             "device_requests": [{"count": -1, "capabilities": ["gpu"], "options": pairs}],
         },

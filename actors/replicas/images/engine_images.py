@@ -25,8 +25,8 @@ from .keeper import ImageKeeper
 from .newest import NewestImages
 from .pulls import Pulls
 from .sources import ImageSources
-from .upload_receiver import UploadEnded
 from .upcoming_refusals import UpcomingRefusals
+from .upload_receiver import UploadEnded
 from .uploads import ImageUploads
 
 

@@ -15,7 +15,7 @@ from ..interface import EngineRefused
 NEWEST = (1, 51)
 ENDPOINT_SETTINGS_API = (1, 44)
 """From this version of the API on, a new container can have several networks, each with a MAC address."""
-_DOCKER_VERSIONS = {(1, 43): "24", (1, 44): "25", (1, 45): "26", (1, 48): "28", (1, 49): "28.1"}
+_DOCKER_VERSIONS = {(1, 41): "20.10", (1, 43): "24", (1, 44): "25", (1, 45): "26", (1, 48): "28", (1, 49): "28.1"}
 
 
 class _Feature(NamedTuple):
@@ -24,7 +24,8 @@ class _Feature(NamedTuple):
     key: str
     api: tuple[int, int]
     is_essential: bool = False
-    is_in_podman: bool = False
+    podman_api: tuple[int, int] | None = None
+    """The version that the first Podman with this key offers. None if no Podman applies it."""
 
 
 def needs_features(spec: ServiceSpec) -> bool:
@@ -53,13 +54,17 @@ def _describe_need(feature: _Feature) -> str:
 
 
 def _list_missing(spec: ServiceSpec, api: tuple[int, ...], *, is_podman: bool) -> list[_Feature]:
-    used = dict.fromkeys(_list_features(spec))
-    return [feature for feature in used if api < feature.api or (is_podman and not feature.is_in_podman)]
+    missing = []
+    for feature in dict.fromkeys(_list_features(spec)):
+        needed = feature.podman_api if is_podman else feature.api
+        if needed is None or api < needed:
+            missing.append(feature)
+    return missing
 
 
 def _list_features(spec: ServiceSpec) -> Iterator[_Feature]:
     if spec.engine_options.annotations:
-        yield _Feature("annotations", (1, 43))
+        yield _Feature("annotations", (1, 43), podman_api=(1, 44))
     for mount in spec.volumes:
         if mount.subpath:
             yield _Feature("volumes.volume.subpath", (1, 45), is_essential=True)
@@ -67,8 +72,10 @@ def _list_features(spec: ServiceSpec) -> Iterator[_Feature]:
             yield _Feature("volumes.bind.recursive", (1, 44), is_essential=True)
     by_priority = sorted(spec.networks.values(), key=lambda network: -network.priority)
     if any(network.mac_address for network in by_priority[1:]):
-        yield _Feature("networks.mac_address", ENDPOINT_SETTINGS_API, is_in_podman=True)
+        yield _Feature("networks.mac_address", ENDPOINT_SETTINGS_API, podman_api=(1, 41))
     for network in by_priority:
+        if network.link_local_ips:
+            yield _Feature("networks.link_local_ips", (1, 41))
         if network.gw_priority:
             yield _Feature("networks.gw_priority", (1, 48))
         if network.interface_name:

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from ...state.specs.containers import (
     BIND_OPTIONS,
     JSON_FILE,
+    NO_COPY,
     PROPAGATIONS,
     SELINUX_LABELS,
     BlockIo,
@@ -317,6 +318,9 @@ def _mounts(wanted: DesiredReplica, facts: EngineFacts) -> dict[str, Any]:
             binds.append(f"{mount.source}:{mount.target}" + (f":{flags}" if flags else ""))
         elif mount.type == "bind":
             mounts.append(_bind_mount(mount))
+        elif facts.is_podman and mount.stays_empty and mount.source:  # Podman only reads `nocopy` in this notation.
+            flags = _join_options("ro" if mount.read_only else "", NO_COPY)
+            binds.append(f"{volume_name(wanted, mount)}:{mount.target}:{flags}")
         else:
             # Podman only fills a volume once anyway, so it may do that in place of `volume_image`.
             is_filled = mount.nocopy and not facts.is_podman

@@ -1,5 +1,5 @@
-"""Each key in the schema of Docker Compose is decided, and none is taken for a typo. The extra `compose` pins the newest
-supported version."""
+"""Each key in the schema of Docker Compose is decided, and none is taken for a typo. The extra `compose` pins the
+newest supported version."""
 
 import json
 import re

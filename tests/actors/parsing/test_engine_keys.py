@@ -242,6 +242,12 @@ def test_databases_in_different_subpaths_have_different_files():
     assert (locate("one"), locate("two")) == ("shop_data/one", "shop_data/two")
 
 
+def test_podman_gets_nocopy_in_the_notation_that_it_reads():
+    host = request({"volumes": ["data:/data:ro,nocopy"]}, is_podman=True).body["HostConfig"]
+
+    assert host["Binds"] == ["shop_data:/data:ro,nocopy"]
+
+
 def test_no_step_fills_a_volume_with_nocopy():
     keys = {"volumes": ["data:/data:nocopy", "logs:/logs"], "pre_start": [{"image": "tool"}]}
 

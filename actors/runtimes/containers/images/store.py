@@ -43,7 +43,7 @@ from .names import (
     tags_of,
     with_tag,
 )
-from .origins import is_made_here, read_tag_time_ms, was_pulled
+from .origins import is_made_here, read_tag_time_ms
 from .records import ImageRecords
 from .registry_access import check_login
 from .upload_archives import Descriptor, UploadArchive, find_stored_layers
@@ -137,7 +137,7 @@ class Images:
         if not interval_s or image is None or "sha256:" in reference:
             return False
         is_recent = 0 <= time.time() - self._records.pulled_s(reference) < interval_s
-        return not is_recent and was_pulled(self._api, reference, image)
+        return not is_recent and "@" in self._name_to_pin(reference, image)
 
     def _name_to_pin(self, reference: str, image: dict[str, Any], *, is_marked: bool = False) -> str:
         """Return the digest of an image that is here, or its ID if no registry has that digest."""
