@@ -1,4 +1,5 @@
-"""Finds out in advance whether the engine would refuse a version because it is too old for one of its settings."""
+"""Finds out in advance whether the engine would refuse a version: it may be too old for a setting, or lack a
+permission for an engine option."""
 
 from __future__ import annotations
 
@@ -7,6 +8,8 @@ from functools import partial
 
 from ...runtimes.containers.engine_features import needs_features
 from ...runtimes.interface import DesiredReplica, Runtime
+from ...state.specs.privileges import list_engine_privileges
+from ...state.specs.volumes import written_mounts
 from ..engine_messages import CallResult
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
@@ -50,7 +53,10 @@ class UpcomingRefusals:
 
 
 def _is_checked(replica: DesiredReplica) -> bool:
-    return not replica.is_spare and needs_features(replica.spec)
+    spec = replica.spec
+    # Other services would be rolled back, and `permission grant` only finds what the current spec needs.
+    needs_permission = bool(written_mounts(spec)) and any(list_engine_privileges(spec.engine_options))
+    return not replica.is_spare and (needs_features(spec) or needs_permission)
 
 
 def _attempt_of(replica: DesiredReplica) -> _Attempt:

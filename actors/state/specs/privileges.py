@@ -37,7 +37,7 @@ def privileges_of(spec: ServiceSpec) -> Iterator[tuple[str, str]]:
             yield f"{key}=host", f"sharing a namespace with the machine ({key}: host)"
     for rule in options.device_cgroup_rules:
         yield f"device_cgroup_rules={rule}", f"access to the devices {rule}"
-    yield from _list_engine_privileges(options)
+    yield from list_engine_privileges(options)
     for mount in spec.volumes:
         if mount.read_only and mount.recursive == "writable":  # A permission to read the directory is not enough.
             yield f"recursive=writable@{mount.source}", f"writing to the mounts below {mount.source}"
@@ -58,7 +58,7 @@ def privileges_of(spec: ServiceSpec) -> Iterator[tuple[str, str]]:
             yield f"security_opt=seccomp@{_digest(value)}", "a seccomp profile"
 
 
-def _list_engine_privileges(options: EngineOptions) -> Iterator[tuple[str, str]]:
+def list_engine_privileges(options: EngineOptions) -> Iterator[tuple[str, str]]:
     """Yield the settings with which a container escapes its limits, or starves the machine's other programs."""
     if options.cgroup_parent:
         yield f"cgroup_parent={options.cgroup_parent}", f"the control group {options.cgroup_parent} (cgroup_parent)"

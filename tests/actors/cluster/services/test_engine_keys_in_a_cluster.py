@@ -45,16 +45,17 @@ def test_another_subpath_is_other_data(yard: Machines) -> None:
     assert danger["kind"] == "other-data" and "/two replaces /one" in danger["sentence"]
 
 
-def test_an_update_that_the_engine_would_refuse_stops_no_replica(yard: Machines) -> None:
+@pytest.mark.parametrize(("subpath", "keys"), [("one", {}), ("", {"oom_score_adj": -500})])
+def test_an_update_that_the_engine_would_refuse_stops_no_replica(yard: Machines, subpath: str, keys: Any) -> None:
     deploy(yard, volumes=mount_data(""))
     yard.until(yard.where, 30)
     yard.run(15)
     engine = yard.engines[yard.where()[0]]
     before = [(replica.id, replica.state) for replica in engine.seen()]
-    engine.refuses_mounts = "this engine is too old"
+    engine.refuses_mounts = "that is not possible here"
 
-    deploy(yard, volumes=[*mount_data("one"), "/srv:/srv:ro"])
+    deploy(yard, volumes=[*mount_data(subpath), "/srv:/srv:ro"], **keys)
     yard.run(30)
 
     assert [(replica.id, replica.state) for replica in engine.seen()] == before
-    assert "cannot run it: this engine is too old" in str(yard.ask(DescribeService(service="shop_db"))["update"])
+    assert "cannot run it: that is not possible here" in str(yard.ask(DescribeService(service="shop_db"))["update"])
