@@ -18,7 +18,7 @@ import yaml
 TWIN_FILES = Path(__file__).with_name("twin_keys")
 
 
-class Difference(NamedTuple):
+class KeyDifference(NamedTuple):
     """`behaviour` is the text of the manual. `facts` matches what may differ in the twin test (`docker_facts.py`)."""
 
     keys: str
@@ -27,84 +27,84 @@ class Difference(NamedTuple):
 
 
 DIFFERENCES = (
-    Difference(
+    KeyDifference(
         "services.build.*",
         "Compose builds the image on the machine that deploys, and Raftyard "
         "[brings it to the hosts](runtimes.md#images).",
     ),
-    Difference(
+    KeyDifference(
         "services.restart services.deploy.restart_policy.*",
         "Raftyard restarts containers itself, with [other defaults](how-up-decides.md#restarts) and a "
         "[growing delay](services.md#restarts).",
     ),
-    Difference(
+    KeyDifference(
         "services.depends_on.required",
         "With `false`, the dependency may be missing from the file. If it is there and fails, the service still waits.",
     ),
-    Difference(
+    KeyDifference(
         "services.pre_start.*",
         "Each [step](jobs.md#pre_start-steps) runs as a job.",
     ),
-    Difference(
+    KeyDifference(
         "services.post_start services.pre_stop",
         "A command that fails is reported, and the container keeps running or is stopped as planned. `pre_stop` runs "
         "once the replica gets no new connections, for at most 5 minutes.",
     ),
-    Difference(
+    KeyDifference(
         "jobs.*",
         "They are listed, but not deployed. Use a [cron service](jobs.md#run-a-job-on-a-schedule), or `raftyard run` "
         "with a service that has `scale: 0`.",
     ),
-    Difference(
+    KeyDifference(
         "services.logging",
         "By default, `json-file` keeps three files of 10 MiB. The daemon's settings override that for "
         "[containers like Compose's](from-docker.md#what-your-scripts-and-tools-see).",
     ),
-    Difference(
+    KeyDifference(
         "services.secrets services.configs",
         "Containers get a copy of the content [when you deploy](stacks.md#secrets), instead of a mount of the file.",
         r"\.(Mounts|Volumes)[\[.](/run/secrets|/settings)",
     ),
-    Difference(
+    KeyDifference(
         "services.links services.volumes_from",
         "A link's name works for all services in its networks. `volumes_from` mounts the volumes in the other "
         "service's `volumes`, and the other service must be in the same file.",
-        r"\.Links\[|\.Aliases\[till\]|\.VolumesFrom\[|scheduled-1\..*\.config-hash$",
+        r"\.Links\[|\.(Aliases|DNSNames)\[till\]|\.VolumesFrom\[|scheduled-1\..*\.config-hash$",
     ),
-    Difference(
+    KeyDifference(
         "services.use_api_socket",
         "It mounts Docker's socket, but does not pass on your registry logins.",
     ),
-    Difference(
+    KeyDifference(
         "volumes.driver_opts",
         "The directory of a volume with `o: bind` is [mounted directly](volumes.md), without the volume's labels or "
         "options such as `noexec`.",
     ),
-    Difference(
+    KeyDifference(
         "services.ports",
         "[Raftyard's proxy or Docker](how-up-decides.md#who-publishes-a-port) publishes them.",
     ),
-    Difference(
+    KeyDifference(
         "services.labels",
         "In new stacks, Traefik labels also define [domains](domain-reference.md#traefik-labels).",
     ),
-    Difference(
+    KeyDifference(
         "services.network_mode networks.enable_ipv4",
         "Networks [span all hosts](networks.md#connect-services-to-each-other), and always have IPv4 addresses. "
         "`bridge` means the stack's network, except after a takeover. `container:NAME` must be in the same file.",
     ),
-    Difference(
+    KeyDifference(
         "services.deploy.mode services.deploy.endpoint_mode services.deploy.labels services.deploy.placement.* "
         "services.deploy.update_config.* services.deploy.rollback_config.*",
         "They work as in Swarm, whereas Compose ignores them. See [placement](placement.md), "
         "[updates](services.md#rolling-updates) and [addresses](network-reference.md#services-without-an-address).",
     ),
-    Difference(
+    KeyDifference(
         "services.gpus.count services.deploy.resources.reservations.devices.count "
         "services.deploy.resources.reservations.cpus services.deploy.resources.reservations.generic_resources.*",
         "A number is [reserved on a node](placement.md#gpus), which has to declare its GPUs and generic resources.",
     ),
-    Difference(
+    KeyDifference(
         "services.cpu_count services.cpu_percent services.isolation networks.attachable",
         "They only have an effect on Windows or in Swarm, and are dropped. `isolation` has to be `default`.",
         r"\.(CpuCount|CpuPercent|Isolation|Attachable)$",

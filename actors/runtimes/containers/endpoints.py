@@ -88,7 +88,7 @@ def endpoints(
             return {"Aliases": older}
         return _names_for_visitors(wanted, older, is_visible=not (wanted.spec.standbys or name in unlinked))
 
-    joined = {}
+    joined: dict[str, dict[str, Any]] = {}
     for name, network in sorted(networks_of(wanted).items(), key=lambda item: -item[1].priority):
         if not (joined or network.mac_address):
             network = replace(network, mac_address=wanted.spec.engine_options.mac_address)

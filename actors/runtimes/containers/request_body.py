@@ -36,6 +36,7 @@ from .labels import CONFINED, IN_DOCKER_NETWORKS, LABEL, PRIVATE_PORTS, WARNINGS
 from .log_config import choose_log_config, with_rotation
 from .members import as_member
 from .shown_health import with_shown_health
+from .volume_mount import volume_mount
 
 _MIB = 1024 * 1024
 _RECURSIVE = {"disabled": "NonRecursive", "writable": "ReadOnlyNonRecursive", "readonly": "ReadOnlyForceRecursive"}
@@ -342,15 +343,6 @@ def _bind_mount(mount: Mount) -> dict[str, Any]:
         options[_RECURSIVE[mount.recursive]] = True
         options["CreateMountpoint"] = not mount.must_exist
     return entry | {"BindOptions": options} if options else entry
-
-
-def volume_mount(wanted: DesiredReplica, mount: Mount, *, nocopy: bool) -> dict[str, Any]:
-    """Describe a volume for `Mounts`. With `nocopy`, it gets none of the image's files."""
-    source = volume_name(wanted, mount) if mount.source else ""
-    entry = {"Type": "volume", "Source": source, "Target": mount.target, "ReadOnly": mount.read_only}
-    stated = {"NoCopy": nocopy, "Subpath": mount.subpath, "Labels": {} if source else dict(mount.labels)}
-    options = {name: value for name, value in stated.items() if value}
-    return entry | {"VolumeOptions": options} if options else entry
 
 
 def _fits_in_binds(mount: Mount, facts: EngineFacts) -> bool:

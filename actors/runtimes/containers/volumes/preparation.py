@@ -17,7 +17,7 @@ from ...interface import DesiredReplica, EngineRefused
 from ..client.api import EngineApi, EngineFailure
 from ..container_files import files_inside_mounts, tar_of_files
 from ..helper_containers import HelperContainers, machine_program
-from ..request_body import volume_mount
+from ..volume_mount import volume_mount
 from .host_paths import HostPaths
 
 _LABEL = "raftyard.preparation"
