@@ -165,7 +165,7 @@ def test_the_newest_keys_are_equal_or_refused_before_a_container_stops(shop: Twi
         shop.write(file)
         assert compare_deployments(shop, "shop-outside") == {}
         return
-    shop.write(re.sub("interface_name: lan0, |subpath: uploads|recursive: readonly", "", file))
+    shop.write(re.sub("interface_name: lan0|subpath: uploads|recursive: readonly", "", file))
     shop.up()
     assert "`networks.gw_priority` needs Docker 28" in shop.start("raftyard status").communicate()[0]
     assert "02:00:00:00:00:02" in shop.run("docker exec shop-recent-1 ip link")
