@@ -111,3 +111,24 @@ def test_runs_that_share_their_tests_take_each_file_once(tmp_path: Path) -> None
     assert (code, "1 failed, 1 passed" in printed) == (1, True)
     code, printed = run(tmp_path, "def test_taken(): pass", "--share=taken")
     assert (code, "no tests ran" in printed) == (0, True)
+
+
+SEEDS = """
+from pathlib import Path
+@pytest.fixture(scope="module")
+def server(): print("\\nserver started")
+@pytest.mark.parametrize("seed", range(5))
+def test_seeds(server, seed):
+    print(f"\\nplayed {seed}")
+    if seed == 0:  # Another run takes a seed meanwhile.
+        Path("taken/test_some%3A%3Atest_seeds%5B3%5D").touch(exist_ok=False)
+"""
+
+
+def test_runs_share_the_seeds_of_a_file_and_start_its_fixtures_once(tmp_path: Path) -> None:
+    (tmp_path / "taken").mkdir()
+
+    code, printed = run(tmp_path, SEEDS, "--share=taken", "-s")
+    lines = [line for line in printed.splitlines() if line.startswith(("server", "played"))]
+    assert (code, lines) == (0, ["server started", "played 0", "played 1", "played 2", "played 4"])
+    assert "no tests ran" in run(tmp_path, SEEDS, "--share=taken")[1]
