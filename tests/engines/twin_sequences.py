@@ -1,0 +1,329 @@
+"""Draws what a user does to a project: edits of its files, each followed by the commands that people then type.
+
+A sequence only depends on its seed. It consists of episodes, such as a release or a weekend with stopped services.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from copy import deepcopy
+from dataclasses import dataclass
+from itertools import count
+from random import Random
+
+from twin_shop import PROFILE, RELEASES, ShopService, TwinShop
+
+MIN_STEPS = 6
+"""A sequence ends with the episode that reaches this number of commands."""
+PRUNES = ("container prune --force", "volume prune --force", "network prune --force", "system prune --force --volumes")
+EXTRA_MOUNTS = ("/cache", "./uploads:/uploads")
+
+
+@dataclass(frozen=True)
+class TwinStep:
+    """The user saves the files of `shop`, and then runs one command."""
+
+    edits: tuple[str, ...]
+    """What has changed since the last step, for the reader of a failure."""
+    shop: TwinShop
+    program: str
+    """`both` stands for Compose on one side and Raftyard on the other. Both sides share one `docker`."""
+    command: str
+    fails: bool = False
+
+    @property
+    def verb(self) -> str:
+        return self.command.removeprefix(f"--profile {PROFILE} ").split()[0]
+
+    def __str__(self) -> str:
+        return "; ".join([*self.edits, f"$ {self.command}"])
+
+
+def draw_sequence(seed: int, image: str) -> list[TwinStep]:
+    user = _SequenceUser(Random(seed), image)
+    user.begin()
+    while len(user.steps) < MIN_STEPS:
+        user.play_episode()
+    return user.steps
+
+
+def _draw_shop(random: Random, image: str) -> TwinShop:
+    """Return a site with a database, and usually a migration. Edits add the other roles."""
+    restart = random.choice(["", "always", "unless-stopped"])
+    site = ShopService("site", depends_on=["db"], restart=restart, has_settings=random.random() < 0.7)
+    site.tag = random.choice(["1", "latest"])
+    services = {"web": site, "db": ShopService("database", volume="data", restart=restart)}
+    if random.random() < 0.6:
+        services["migrate"] = ShopService("job", tag=site.tag, volume="data", depends_on=["db"])
+        site.depends_on.append("migrate")
+        site.volume = "data"
+    return TwinShop(image, services, mounts_root=random.random() < 0.5)
+
+
+class _SequenceUser:
+    def __init__(self, random: Random, image: str) -> None:
+        self.steps: list[TwinStep] = []
+        self._random = random
+        self._shop = _draw_shop(random, image)
+        self._edits: list[str] = []
+        self._numbers = count(2)
+        self._is_deployed = True
+        """False while edits of some services wait for the next `up`."""
+
+    def begin(self) -> None:
+        for _ in range(self._random.randrange(3)):
+            self._random.choice([self._add_service, self._toggle_mount])()
+        if self._random.random() < 0.25:  # The first `up` is then a takeover.
+            self._type("up --detach", program="docker compose")
+        self._up()
+
+    def play_episode(self) -> None:
+        episodes = {
+            self._release: 8,
+            self._release_one_service: 2,
+            self._release_a_mistake: 2,
+            self._repeat_up: 1,
+            self._restart_with_new_settings: 2,
+            self._stop_for_a_while: 3,
+            self._take_down: 2,
+            self._scale: 2,
+            self._use_a_tool: 1,
+            self._clean_up: 2,
+        }
+        self._choose_weighted(episodes)()
+
+    # Episodes
+
+    def _release(self) -> None:
+        for _ in range(self._random.randint(1, 3)):
+            self._edit()
+        self._up()
+
+    def _release_one_service(self) -> None:
+        name = self._choose_server()
+        self._edit_value(name)
+        self._edit_value(self._choose_server())
+        self._type(self._random.choice([f"up {name}", f"up --no-deps {name}"]))
+        self._is_deployed = False
+
+    def _release_a_mistake(self) -> None:
+        self._deploy_waiting_edits()
+        mistakes = [self._misspell_a_program, self._misspell_a_dependency]
+        if self._shop.list_names("job"):
+            mistakes += [self._break_a_migration] * 2
+        self._random.choice(mistakes)()
+        self._up()
+
+    def _repeat_up(self) -> None:
+        self._type(self._random.choice(["up", "up --force-recreate", f"up --force-recreate {self._choose_server()}"]))
+
+    def _restart_with_new_settings(self) -> None:
+        self._edit_settings()
+        if self._random.random() < 0.5:
+            self._release()
+        self._type(self._random.choice(["restart", f"restart {self._choose_server()}"]))
+
+    def _stop_for_a_while(self) -> None:
+        name = self._random.choice(["", self._choose_server()])
+        self._type(f"stop {name}")
+        choice = self._random.random()
+        if choice < 0.5:
+            self._type(self._random.choice(["start", f"start {name}", f"restart {name}"]))
+        elif choice < 0.75:
+            self._clean_up()
+        else:
+            self._release()
+
+    def _take_down(self) -> None:
+        self._type(self._random.choice(["down", "down --volumes"]))
+        for service in self._shop.services.values():
+            service.scaled_to = None
+        self._random.choice([self._up, self._release, self._clean_up])()
+
+    def _scale(self) -> None:
+        if not self._shop.list_names("backend", "worker"):
+            self._add_service()
+        self._deploy_waiting_edits()  # Compose's `scale` would deploy them, too.
+        name = self._random.choice(self._shop.list_names("backend", "worker"))
+        for replicas in self._random.choice([[2], [2], [2, 1], [3, 1, 2], [0, 1]]):
+            self._shop.services[name].scaled_to = replicas
+            self._type(self._random.choice([f"scale {name}={replicas}", f"up --scale {name}={replicas}"]))
+
+    def _use_a_tool(self) -> None:
+        if "tool" not in self._shop.services:
+            self._shop.services["tool"] = ShopService("tool", depends_on=self._shop.list_names("database"))
+            self._edits.append("add tool")
+        self._type(self._random.choice([f"--profile {PROFILE} up", "up tool"]))
+
+    def _clean_up(self) -> None:
+        """`up` follows, because Compose cannot start what has no container."""
+        self._type(self._random.choice(PRUNES), program="docker")
+        self._up()
+
+    # Mistakes, which the user corrects after the failure
+
+    def _misspell_a_program(self) -> None:
+        name = self._choose_server()
+        service = self._shop.services[name]
+        service.is_misspelled = True
+        self._edits.append(f"misspell the program of {name}")
+        self._type("up", fails=True)
+        service.is_misspelled = False
+        self._edit_command(name)
+
+    def _misspell_a_dependency(self) -> None:
+        name = self._choose_server()
+        self._edit_value(self._choose_server())
+        self._shop.services[name].depends_on.append("nobody")
+        self._edits.append(f"misspell a dependency of {name}")
+        self._type("up", fails=True)
+        self._shop.services[name].depends_on.remove("nobody")
+
+    def _break_a_migration(self) -> None:
+        self._shop.migrations.append("broken")
+        self._edits.append("break a migration")
+        self._edit_command(self._shop.list_names("site")[0])
+        self._type("up", fails=True)
+        self._shop.migrations.remove("broken")
+        self._add_migration()
+
+    # Edits
+
+    def _edit(self) -> None:
+        edits = {
+            lambda: self._edit_value(self._choose_server()): 4,
+            self._edit_settings: 2,
+            self._add_migration: 3,
+            self._pull_image: 1,
+            self._toggle_mount: 2,
+            self._rename_volume: 1,
+            self._edit_networks: 2,
+            self._edit_replicas: 1,
+            self._add_service: 2,
+            self._rename_service: 3,
+            self._remove_service: 2,
+        }
+        self._choose_weighted(edits)()
+
+    def _edit_value(self, name: str) -> None:
+        self._random.choice([self._edit_variable, self._edit_image, self._edit_command])(name)
+
+    def _edit_variable(self, name: str) -> None:
+        self._shop.services[name].mode += 1
+        self._edits.append(f"edit a variable of {name}")
+
+    def _edit_image(self, name: str) -> None:
+        service = self._shop.services[name]
+        service.tag = self._random.choice([str(tag) for tag in RELEASES if str(tag) != service.tag])
+        self._edits.append(f"edit the image of {name} to {service.tag}")
+
+    def _edit_command(self, name: str) -> None:
+        self._shop.services[name].revision += 1
+        self._edits.append(f"edit the command of {name}")
+
+    def _edit_settings(self) -> None:
+        self._shop.settings += 1
+        self._edits.append("edit the settings")
+
+    def _add_migration(self) -> None:
+        if not self._shop.list_names("job"):
+            database = self._shop.list_names("database")[0]
+            volume = self._shop.services[database].volume
+            self._shop.services["migrate"] = ShopService("job", volume=volume, depends_on=[database])
+            site = self._shop.services[self._shop.list_names("site")[0]]
+            site.depends_on.append("migrate")
+            site.volume = volume
+        self._shop.migrations.append(f"m{next(self._numbers)}")
+        self._edits.append("add a migration")
+        if self._random.random() < 0.5:
+            self._edit_value(self._shop.list_names("site")[0])
+
+    def _pull_image(self) -> None:
+        """The tag `latest` moves, as with a pull or a build."""
+        image = self._shop.image
+        step = TwinStep((), self.steps[-1].shop, "docker", f"tag {image}:{self._random.choice(RELEASES)} {image}")
+        self.steps.append(step)
+
+    def _toggle_mount(self) -> None:
+        name = self._choose_server()
+        mount = self._random.choice(EXTRA_MOUNTS)
+        _toggle(self._shop.services[name].extra_mounts, mount)
+        self._edits.append(f"toggle the mount {mount} of {name}")
+
+    def _rename_volume(self) -> None:
+        """A second time returns to the first volume."""
+        for service in self._shop.services.values():
+            service.volume = {"": "", "data": "store", "store": "data"}[service.volume]
+        self._edits.append("rename the volume")
+
+    def _edit_networks(self) -> None:
+        for name in dict.fromkeys([self._choose_server(), self._choose_server()]):
+            networks = self._random.choice([["default"], ["back"], ["default", "back"]])
+            self._shop.services[name].networks = networks
+            self._edits.append(f"edit the networks of {name} to {','.join(networks)}")
+
+    def _edit_replicas(self) -> None:
+        if not self._shop.list_names("backend", "worker"):
+            self._add_service()
+        name = self._random.choice(self._shop.list_names("backend", "worker"))
+        self._shop.services[name].replicas = self._random.randint(1, 2)
+        self._edits.append(f"edit the replicas of {name} to {self._shop.services[name].replicas}")
+
+    def _add_service(self) -> None:
+        role = self._random.choice(["backend", "worker"])
+        name = f"{role}{next(self._numbers)}"
+        service = ShopService(role, has_settings=self._random.random() < 0.3, restart="always")
+        service.extra_mounts = self._random.choice([[], [], ["/cache"]])
+        self._shop.services[name] = service
+        if role == "backend":
+            self._shop.services[self._shop.list_names("site")[0]].depends_on.append(name)
+        self._edits.append(f"add {name}")
+
+    def _rename_service(self) -> None:
+        old = self._random.choice(self._shop.list_names("site", "backend", "worker", "database", "job"))
+        new = f"{self._shop.services[old].role}{next(self._numbers)}"
+        self._shop.services[new] = self._shop.services.pop(old)
+        self._shop.services[new].scaled_to = None
+        for service in self._shop.services.values():
+            service.depends_on = [new if name == old else name for name in service.depends_on]
+        self._edits.append(f"rename {old} to {new}")
+        if self._random.random() < 0.5:  # The settings name the service.
+            self._edit_settings()
+
+    def _remove_service(self) -> None:
+        names = self._shop.list_names("backend", "worker", "job", "tool")
+        if not names:
+            self._add_service()
+            return
+        name = self._random.choice(names)
+        del self._shop.services[name]
+        for service in self._shop.services.values():
+            service.depends_on = [other for other in service.depends_on if other != name]
+        self._edits.append(f"remove {name}")
+
+    # Commands and choices
+
+    def _up(self) -> None:
+        self._type("up")
+        self._is_deployed = True
+
+    def _deploy_waiting_edits(self) -> None:
+        if self._edits or not self._is_deployed:
+            self._up()
+
+    def _type(self, command: str, *, program: str = "both", fails: bool = False) -> None:
+        self.steps.append(TwinStep(tuple(self._edits), deepcopy(self._shop), program, command.strip(), fails))
+        self._edits = []
+
+    def _choose_server(self) -> str:
+        return self._random.choice(self._shop.list_names("site", "backend", "worker", "database"))
+
+    def _choose_weighted(self, weights: dict[Callable[[], None], int]) -> Callable[[], None]:
+        return self._random.choices(list(weights), list(weights.values()))[0]
+
+
+def _toggle(items: list[str], item: str) -> None:
+    if item in items:
+        items.remove(item)
+    else:
+        items.append(item)
