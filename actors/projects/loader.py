@@ -174,16 +174,22 @@ def _restore_required_paths(document: dict[str, Any], command: tuple[str, ...], 
             options["create_host_path"] = False
 
 
+def may_have_profiles(sources: Sources) -> bool:
+    """Check, without parsing the files, whether they or the files that they refer to could have profiles."""
+    files = [file for file in compose_files(sources) if file.is_file()]
+    return any(re.search(rb"profiles|include|extends", file.read_bytes()) for file in files)
+
+
 def _services_of_all_profiles(command: tuple[str, ...], sources: Sources, stack: str) -> list[str]:
     """List the services in the files, whether or not they are enabled. Empty if the files cannot have profiles."""
-    files = [file for file in compose_files(sources) if file.is_file()]
-    if not any(re.search(rb"profiles|include|extends", file.read_bytes()) for file in files):
+    if not may_have_profiles(sources):
         return []
     everything = sources._replace(profiles=("*",))
     ran = _config(command, everything, stack, "--services", "--no-consistency")
     if not ran.returncode:
         return ran.stdout.split()
     # A service that is not enabled may lack its env_file.
+    files = [file for file in compose_files(sources) if file.is_file()]
     return [name for file in files for name in (read_yaml(file) or {}).get("services") or ()]
 
 

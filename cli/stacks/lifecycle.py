@@ -36,7 +36,7 @@ def stop(client: Client, selection: Selection) -> None:
     Their settings and data are kept. They stay stopped until they are started, scaled or deployed again.
     """
     client.sit_out_elections()
-    unconfirmed = stop_services(client, [match.service for match in selection.resolve_services(client)])
+    unconfirmed = stop_services(client, [match.service for match in selection.resolve_enabled(client)])
     if unconfirmed:
         raise still_running(unconfirmed)
 
@@ -50,7 +50,7 @@ def start(client: Client, selection: Selection, is_waiting: bool, timeout_s: flo
 
     Stopped services that they depend on are started first.
     """
-    services = [match.service for match in selection.resolve_services(client)]
+    services = [match.service for match in selection.resolve_enabled(client)]
     for service in services:
         if not _has_stopped(service):
             name = service["name"]
@@ -75,7 +75,7 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
 
     NAME can also be one replica, such as web.2, which is replaced, or a cron service, whose run is.
     """
-    matches = selection.resolve_services(client, allows_replicas=True)
+    matches = selection.resolve_enabled(client, allows_replicas=True)
     changed = _start_services(client, [match.service for match in matches if match.service.get("is_stopped")])
     for service, slot, is_named in matches:
         is_step = "pre_start_of" in service["spec"]  # As in Compose, a restart does not repeat these.

@@ -73,8 +73,11 @@ def with_selection(*, has_short_options: bool = True, argument: str = "names") -
         def wrapped(*arguments: Any, project: str | None, **options: Any) -> Any:
             names = options.pop(argument)
             given = {key: options.pop(key) for key in _SOURCE_OPTIONS}
-            project = project or (require_project_name(_pop_sources(given)) if any(given.values()) else "")
-            return command(*arguments, selection=Selection(names, project), **options)
+            # As in Compose, a project that is only given by its name needs no files.
+            has_files = bool(given["files"]) or not project
+            sources = _pop_sources(given) if has_files and any(given.values()) else None
+            project = project or (require_project_name(sources) if sources else "")
+            return command(*arguments, selection=Selection(names, project, sources), **options)
 
         return wrapped  # type: ignore[return-value]
 
@@ -97,7 +100,7 @@ def _file_options(*aliases: str) -> Callable[[_Command], _Command]:
             metavar="FILE",
             help="Compose file; repeat to merge several [default: compose.yaml with its override].",
         ),
-        click.option("--profile", "profiles", multiple=True, help="Also deploy the services of this profile."),
+        click.option("--profile", "profiles", multiple=True, help="Include the services of this profile."),
         click.option(
             "--env-file",
             "env_files",

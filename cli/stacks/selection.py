@@ -31,6 +31,8 @@ class Selection(NamedTuple):
 
     names: tuple[str, ...]
     project: str
+    sources: Sources | None = None
+    """The files of the project, if options select them."""
 
     def resolve(self, client: Client) -> list[Selected]:
         """Look up all names, or the whole project if there are none. An unknown service is returned with only its name,
@@ -52,6 +54,21 @@ class Selection(NamedTuple):
                 raise Invalid(f"{service['name']}.{slot} is a single replica; name its service, {service['name']}")
         return matches
 
+    def resolve_enabled(self, client: Client, *, allows_replicas: bool = False) -> list[Selected]:
+        """Like `resolve_services`, for a command that stops or starts them. If the project's files select the services,
+        disabled profiles are left out, as in Compose."""
+        matches = self.resolve_services(client, allows_replicas=allows_replicas)
+        is_only_named = self.project and self.sources is None
+        if self.names or is_only_named:
+            return matches
+        # Imported here, because they load YAML.
+        from raftyard.actors.projects.sources import Sources
+
+        from .disabled_services import list_disabled_services
+
+        disabled = list_disabled_services(self.sources or Sources(), self.project or require_project_name())
+        return [match for match in matches if _name_owner(match.service) not in disabled]
+
     def list_changed_files(self, client: Client, services: Sequence[ServiceSummary]) -> list[str]:
         """Name the secrets and configs of these services whose files in the current project have changed."""
         specs = {service["name"]: service["spec"] for service in services}
@@ -70,6 +87,11 @@ class Selection(NamedTuple):
         if service is None and (stack := find_stack(client, given)):
             return [Selected(member) for member in stack["services"]]
         return [Selected(service or cast("ServiceSummary", {"name": name}), slot, is_named=True)]
+
+
+def _name_owner(service: ServiceSummary) -> str:
+    """Return the name of a service or, for a `pre_start` step, of the service that has the step."""
+    return str(service["spec"].get("pre_start_of") or service["name"])
 
 
 def require_project_name(sources: Sources | None = None) -> str:

@@ -75,6 +75,28 @@ def test_a_project_stops_and_starts_in_the_order_of_its_dependencies(client: Cli
     assert run("restart") == "shop_db starts\nshop_web restarts, version 3\n"
 
 
+def test_stop_start_and_restart_leave_a_disabled_profile_alone(client: Client) -> None:
+    run("up --no-wait tool")
+    assert "shop_tool" not in run("restart")
+    assert run("stop") == "shop_web stopped\nshop_db stopped\n"
+    run("stop tool")
+    assert sorted(run("start").splitlines()) == ["shop_db starts", "shop_web starts"]
+    assert "shop_tool" not in run("restart")
+    assert "shop_tool" in run("status --json")
+
+
+@pytest.mark.parametrize("command", ["--profile tools stop", "stop --profile *", "stop shop", "stop -p shop"])
+def test_a_profile_is_included_if_it_is_enabled_or_the_stack_is_named(client: Client, command: str) -> None:
+    run("up --no-wait tool")
+    assert "shop_tool stopped" in run(command)
+
+
+def test_a_mistake_in_the_file_does_not_keep_a_project_from_stopping(client: Client) -> None:
+    run("up --no-wait tool")
+    Path("compose.yaml").write_text(SHOP.replace("nginx", "'${GONE:?}'"))
+    assert run("stop").count(" stopped") == 3
+
+
 def test_down_needs_only_the_name_and_can_be_repeated(client: Client) -> None:
     Path("compose.yaml").write_text("name: shop\nservices: {web: {image: '${GONE:?}', ports: !reset []}}")
     assert "stack shop removed" in run("down")
