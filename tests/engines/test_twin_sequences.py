@@ -17,6 +17,8 @@ from pathlib import Path
 import docker
 import pytest
 from engine_case import engine_socket
+from project_paths import ROOT
+from twin_differences import EXCUSES, OTHER_COMMANDS, IntendedDifference
 from twin_player import SequencePlayer, SequenceSide
 from twin_project import TwinServer
 from twin_sequences import draw_sequence
@@ -58,29 +60,19 @@ def numbers() -> Iterator[int]:
     return count(10)
 
 
-def cpu():
-    t=0
-    for p in Path("/proc").glob("[0-9]*"):
-        try: t+=sum(map(int,(p/"stat").read_text().rpartition(")")[2].split()[11:15]))
-        except OSError: pass
-    return t/100
-
-
 @pytest.mark.parametrize("seed", [*[pytest.param(seed, id=f"ci-{seed}") for seed in IN_CI], *LONGER])
-def test_a_sequence_ends_as_under_compose(
+def test_a_sequence_goes_as_under_compose(
     server: TwinServer, engine: docker.APIClient, image: str, numbers: Iterator[int], tmp_path: Path, seed: int
 ) -> None:
-    import time; c0=cpu(); t0=time.time()
     number = next(numbers)
     engine.tag(f"{image}:1", image, "latest")
     theirs = SequenceSide("docker compose", tmp_path / f"original{number}", server.environment, server.port + 20)
     ours = SequenceSide("raftyard", tmp_path / f"twin{number}", server.environment, server.port + 21)
-    print("\n#### SEED", seed)
-    try:
-      with closing(SequencePlayer(engine, theirs, ours)) as player:
+    with closing(SequencePlayer(engine, theirs, ours)) as player:
         for step in draw_sequence(seed, image):
             player.play(step)
-    except AssertionError as e:
-        print("FAULT", seed, str(e)[:1500]); raise
-    finally:
-        print("COST", seed, round(cpu()-c0,1), round(time.time()-t0), flush=True)
+
+
+@pytest.mark.parametrize("difference", [*OTHER_COMMANDS, *EXCUSES], ids=lambda difference: difference.handler.__name__)
+def test_the_manual_has_each_intended_difference(difference: IntendedDifference) -> None:
+    assert difference.reason in (ROOT / "docs" / difference.page).read_text()

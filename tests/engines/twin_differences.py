@@ -25,6 +25,8 @@ class Mismatch(NamedTuple):
 class Situation(NamedTuple):
     steps: list[TwinStep]
     """All steps so far."""
+    before: Sight
+    """Raftyard's side after the previous step."""
     ours: Sight
 
 
@@ -50,28 +52,42 @@ def recreate_at_takeover(steps: list[TwinStep]) -> str:
     return "--force-recreate" if is_takeover else ""
 
 
+def enable_all_profiles(step: TwinStep) -> str:
+    """Return the option with which Compose removes as much as Raftyard does."""
+    return "--profile *" if step.verb == "down" else ""
+
+
 def accept_pruned_volumes(project: str, before: Sight, after: Sight) -> list[str]:
     """Return the commands with which a user agrees to start without the volumes that a prune has deleted."""
     pruned = [name for name in before.volumes if name not in after.volumes]
     return [f"raftyard volume use {project}_{name} node_0 --accept-loss" for name in pruned]
 
 
-def stop_outdated_services(step: TwinStep, before: Sight, is_taken_over: bool) -> str | None:
-    """Return the command that Raftyard asks for if a removed service has to make room, but may still be needed."""
-    outdated = {replica.service for replica in before.replicas.values() if replica.has_older_settings(step.shop.settings)}
-    for replica in before.replicas.values():
+def stop_outdated_services(steps: list[TwinStep], before: Sight) -> str | None:
+    """Return the command that has to precede the last step if that removes a service which must make room for its
+    successor, while others run with edited settings."""
+    if steps[-1].verb != "up" or not before.replicas:
+        return None
+    deployed, wanted = steps[-2].shop, steps[-1].shop
+    replicas = [replica for replica in before.replicas.values() if replica.service in deployed.services]
+    outdated = {replica.service for replica in replicas if replica.has_older_settings(wanted.settings)}
+    for replica in replicas:
         has_data = replica.role == "database" or "/uploads" in replica.mounts
-        has_docker_port = replica.role == "site" and is_taken_over
+        has_docker_port = replica.role == "site" and steps[0].program == "docker compose"
         others = sorted(outdated - {replica.service})
-        if replica.service not in step.shop.services and (has_data or has_docker_port) and others:
+        if replica.service not in wanted.services and (has_data or has_docker_port) and others:
             return f"stop {' '.join(others)}"
     return None
 
 
 def keeps_previous_release(mismatch: Mismatch, situation: Situation) -> bool:
-    """After a failure, Raftyard may still run what Compose has replaced, but nothing may be missing."""
-    is_data = mismatch.aspect == "files"
-    return situation.steps[-1].fails and not is_data and mismatch.ours is not None
+    """After a failure, Raftyard may still run the previous version of what Compose has taken down."""
+    if not situation.steps[-1].fails or mismatch.theirs is not None:
+        return False
+    if mismatch.aspect != "started with":
+        return mismatch.aspect != "files"
+    previous = situation.before.replicas.get(mismatch.subject)
+    return previous is not None and previous.version == situation.ours.replicas[mismatch.subject].version
 
 
 def returns_anonymous_volume(mismatch: Mismatch, situation: Situation) -> bool:
@@ -113,7 +129,8 @@ def name_order(step_number: int) -> str:
 OTHER_COMMANDS = [
     IntendedDifference("stacks.md", "later deployments keep the number that you have set", write_override),
     IntendedDifference("from-docker.md", "It stops Compose's containers, and starts new ones", recreate_at_takeover),
-    IntendedDifference("volumes.md", "does not start the service that uses it with a new, empty volume", accept_pruned_volumes),
+    IntendedDifference("from-docker.md", "`down` always removes the services of all profiles", enable_all_profiles),
+    IntendedDifference("volumes.md", "or agree to start without the data", accept_pruned_volumes),
     IntendedDifference("how-up-decides.md", "stop the service with the edited settings", stop_outdated_services),
 ]
 EXCUSES = [

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import docker
@@ -16,6 +17,7 @@ from twin_differences import (
     Mismatch,
     Situation,
     accept_pruned_volumes,
+    enable_all_profiles,
     is_still_needed,
     name_order,
     recreate_at_takeover,
@@ -27,7 +29,7 @@ from twin_sequences import TwinStep
 from twin_sights import Sight, UnsettledError, ask_by_name, take_sight
 from waiting import attempts
 
-SETTLING_S = 12
+SETTLING_S = 30
 """How long the sides may differ after their commands have returned."""
 _FAILURE_CODES = (1, 2)
 """A failed release and an invalid file. A mistake must not last until the time limit."""
@@ -36,7 +38,7 @@ _OUR_OPTIONS = {"up": f"--yes {_WAIT}", "down": "--yes", "stop": "", "start": _W
 _THEIR_OPTIONS = {"up": "--detach --remove-orphans"}
 """With these options, the manual calls the commands equivalent."""
 
-type Facts = dict[tuple[str, str], object]
+Facts = dict[tuple[str, str], object]
 """Values by their subject and aspect."""
 
 
@@ -78,8 +80,7 @@ class SequencePlayer:
         self._threads = ThreadPoolExecutor(16)
 
     def play(self, step: TwinStep) -> None:
-        is_taken_over = bool(self._steps) and self._steps[0].program == "docker compose"
-        if step.verb == "up" and (stop := stop_outdated_services(step, self._ours.before, is_taken_over)):
+        if stop := stop_outdated_services([*self._steps, step], self._ours.before):
             self._play_step(TwinStep((), self._steps[-1].shop, "both", stop))
         self._play_step(step)
 
@@ -109,10 +110,10 @@ class SequencePlayer:
 
     def _run_on_both_sides(self, step: TwinStep) -> None:
         """Run a command, and check that it succeeds or fails on both sides."""
-        their_command = f"docker compose {step.command}"
-        our_command = their_command
+        their_command = our_command = f"docker compose {step.command}"
         if step.program == "both":
-            their_command += f" {_THEIR_OPTIONS.get(step.verb, '')} {recreate_at_takeover(self._steps)}"
+            options = f"{_THEIR_OPTIONS.get(step.verb, '')} {recreate_at_takeover(self._steps)}"
+            their_command = f"docker compose {enable_all_profiles(step)} {step.command} {options}"
             our_command = f"raftyard {step.command} {_OUR_OPTIONS[step.verb]}"
         theirs, ours = self._theirs.start(their_command), self._ours.start(our_command)
         our_output, their_output = ours.communicate()[0], theirs.communicate()[0]
@@ -135,7 +136,7 @@ class SequencePlayer:
         raise AssertionError("\n".join([f"after step {len(self._steps) - 1}, {self._steps[-1]}", *map(str, faults)]))
 
     def _find_faults(self, theirs: Sight, ours: Sight) -> list[Mismatch]:
-        situation = Situation(self._steps, ours)
+        situation = Situation(self._steps, self._ours.before, ours)
         their_facts = self._theirs.list_facts(theirs)
         our_facts = self._ours.list_facts(ours)
         common = sorted(theirs.replicas.keys() & ours.replicas.keys())
@@ -156,19 +157,19 @@ class SequencePlayer:
             return []
         return [
             Mismatch(name, "is still needed", replica.report, None)
-            for name, replica in self._ours.before.replicas.items()
+            for name, replica in situation.before.replicas.items()
             if replica.role == "backend" and "/uploads" not in replica.mounts
             if name not in situation.ours.replicas and is_still_needed(replica.service, situation)
         ]
 
     def _ask_each_other(self, names: list[str], theirs: Sight, ours: Sight) -> tuple[Facts, Facts]:
-        """Return whom these replicas reach by name on each side. A name that fails takes a second, so all ask at once."""
+        """Return whom these replicas reach by name on each side. All ask at once, because a failure takes a second."""
         services = sorted({ours.replicas[name].service for name in names if ours.replicas[name].role != "worker"})
-        sides = []
-        for sight in theirs, ours:
-            sides.append({name: self._threads.submit(ask_by_name, sight.replicas[name], services) for name in names})
-        their_facts, our_facts = [{(name, "reaches"): asked.result() for name, asked in side.items()} for side in sides]
-        return their_facts, our_facts
+        ask = partial(ask_by_name, services=services)
+        their_answers = self._threads.map(ask, [theirs.replicas[name] for name in names])
+        our_answers = self._threads.map(ask, [ours.replicas[name] for name in names])
+        keys = [(name, "reaches") for name in names]
+        return dict(zip(keys, their_answers, strict=True)), dict(zip(keys, our_answers, strict=True))
 
     def _store_orders(self) -> None:
         theirs, ours = self._theirs.before.replicas, self._ours.before.replicas

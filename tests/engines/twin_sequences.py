@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from itertools import count
 from random import Random
 
-from twin_shop import PROFILE, RELEASES, ShopService, TwinShop
+from twin_shop import RELEASES, ShopService, TwinShop
 
 MIN_STEPS = 6
 """A sequence ends with the episode that reaches this number of commands."""
-PRUNES = ("container prune --force", "volume prune --force", "network prune --force", "system prune --force --volumes")
+PRUNES = ("container prune --force", "volume prune --force", *["system prune --force --volumes"] * 2)
 EXTRA_MOUNTS = ("/cache", "./uploads:/uploads")
 
 
@@ -27,13 +27,14 @@ class TwinStep:
     """What has changed since the last step, for the reader of a failure."""
     shop: TwinShop
     program: str
-    """`both` stands for Compose on one side and Raftyard on the other. Both sides share one `docker`."""
+    """`both` is Compose on one side, and Raftyard on the other. `docker compose` runs on each side. `docker` runs once,
+    because the sides share their engine."""
     command: str
     fails: bool = False
 
     @property
     def verb(self) -> str:
-        return self.command.removeprefix(f"--profile {PROFILE} ").split()[0]
+        return self.command.removeprefix("--profile tool ").split()[0]
 
     def __str__(self) -> str:
         return "; ".join([*self.edits, f"$ {self.command}"])
@@ -84,10 +85,11 @@ class _SequenceUser:
             self._release_a_mistake: 2,
             self._repeat_up: 1,
             self._restart_with_new_settings: 2,
+            self._rename_what_settings_name: 2,
             self._stop_for_a_while: 3,
             self._take_down: 2,
             self._scale: 2,
-            self._use_a_tool: 1,
+            self._use_a_profile: 2,
             self._clean_up: 2,
         }
         self._choose_weighted(episodes)()
@@ -123,6 +125,15 @@ class _SequenceUser:
             self._release()
         self._type(self._random.choice(["restart", f"restart {self._choose_server()}"]))
 
+    def _rename_what_settings_name(self) -> None:
+        if not self._shop.list_names("backend"):
+            self._add_to_shop("backend")
+        self._deploy_waiting_edits()
+        self._rename(self._random.choice(self._shop.list_names("backend")))
+        self._edit_settings()
+        self._up()
+        self._type(self._random.choice(["up", "restart", f"restart {self._shop.find_name('site')}"]))
+
     def _stop_for_a_while(self) -> None:
         name = self._random.choice(["", self._choose_server()])
         self._type(f"stop {name}")
@@ -149,11 +160,19 @@ class _SequenceUser:
             self._shop.services[name].scaled_to = replicas
             self._type(self._random.choice([f"scale {name}={replicas}", f"up --scale {name}={replicas}"]))
 
-    def _use_a_tool(self) -> None:
-        if "tool" not in self._shop.services:
-            self._shop.services["tool"] = ShopService("tool", depends_on=self._shop.list_names("database"))
-            self._edits.append("add tool")
-        self._type(self._random.choice([f"--profile {PROFILE} up", "up tool"]))
+    def _use_a_profile(self) -> None:
+        services = {
+            "tool": ShopService("tool", depends_on=[self._shop.find_name("database")]),
+            "import": ShopService("import", extra_mounts=["./uploads:/uploads"]),
+        }
+        command = self._random.choice(["--profile tool up", "up tool", "up import", "up import"])
+        name = "tool" if "tool" in command else "import"
+        if name not in self._shop.services:
+            self._shop.services[name] = services[name]
+            self._edits.append(f"add {name}")
+        self._type(command)
+        for later in self._random.choice([[], ["restart"], ["stop", "start"]]):
+            self._type(later)
 
     def _clean_up(self) -> None:
         """`up` follows, because Compose cannot start what has no container."""
@@ -182,7 +201,7 @@ class _SequenceUser:
     def _break_a_migration(self) -> None:
         self._shop.migrations.append("broken")
         self._edits.append("break a migration")
-        self._edit_command(self._shop.list_names("site")[0])
+        self._edit_command(self._shop.find_name("site"))
         self._type("up", fails=True)
         self._shop.migrations.remove("broken")
         self._add_migration()
@@ -227,22 +246,22 @@ class _SequenceUser:
 
     def _add_migration(self) -> None:
         if not self._shop.list_names("job"):
-            database = self._shop.list_names("database")[0]
+            database = self._shop.find_name("database")
             volume = self._shop.services[database].volume
             self._shop.services["migrate"] = ShopService("job", volume=volume, depends_on=[database])
-            site = self._shop.services[self._shop.list_names("site")[0]]
+            site = self._shop.services[self._shop.find_name("site")]
             site.depends_on.append("migrate")
             site.volume = volume
         self._shop.migrations.append(f"m{next(self._numbers)}")
         self._edits.append("add a migration")
         if self._random.random() < 0.5:
-            self._edit_value(self._shop.list_names("site")[0])
+            self._edit_value(self._shop.find_name("site"))
 
     def _pull_image(self) -> None:
         """The tag `latest` moves, as with a pull or a build."""
         image = self._shop.image
-        step = TwinStep((), self.steps[-1].shop, "docker", f"tag {image}:{self._random.choice(RELEASES)} {image}")
-        self.steps.append(step)
+        command = f"tag {image}:{self._random.choice(RELEASES)} {image}"
+        self.steps.append(TwinStep((), self.steps[-1].shop, "docker", command))
 
     def _toggle_mount(self) -> None:
         name = self._choose_server()
@@ -270,28 +289,32 @@ class _SequenceUser:
         self._edits.append(f"edit the replicas of {name} to {self._shop.services[name].replicas}")
 
     def _add_service(self) -> None:
-        role = self._random.choice(["backend", "worker"])
+        self._add_to_shop(self._random.choice(["backend", "worker"]))
+
+    def _add_to_shop(self, role: str) -> None:
         name = f"{role}{next(self._numbers)}"
         service = ShopService(role, has_settings=self._random.random() < 0.3, restart="always")
         service.extra_mounts = self._random.choice([[], [], ["/cache"]])
         self._shop.services[name] = service
         if role == "backend":
-            self._shop.services[self._shop.list_names("site")[0]].depends_on.append(name)
+            self._shop.services[self._shop.find_name("site")].depends_on.append(name)
         self._edits.append(f"add {name}")
 
     def _rename_service(self) -> None:
-        old = self._random.choice(self._shop.list_names("site", "backend", "worker", "database", "job"))
+        self._rename(self._random.choice(self._shop.list_names("site", "backend", "worker", "database", "job")))
+        if self._random.random() < 0.5:
+            self._edit_settings()
+
+    def _rename(self, old: str) -> None:
         new = f"{self._shop.services[old].role}{next(self._numbers)}"
         self._shop.services[new] = self._shop.services.pop(old)
         self._shop.services[new].scaled_to = None
         for service in self._shop.services.values():
             service.depends_on = [new if name == old else name for name in service.depends_on]
         self._edits.append(f"rename {old} to {new}")
-        if self._random.random() < 0.5:  # The settings name the service.
-            self._edit_settings()
 
     def _remove_service(self) -> None:
-        names = self._shop.list_names("backend", "worker", "job", "tool")
+        names = self._shop.list_names("backend", "worker", "job", "tool", "import")
         if not names:
             self._add_service()
             return

@@ -11,7 +11,6 @@ import yaml
 
 RELEASES = (1, 2, 3)
 """The tags of the image. Each has its number in the variable RELEASE, and the last one declares a volume."""
-PROFILE = "tools"
 REPORT = "/run/www/index.html"
 """Where a server writes what it has read at its start. It is in a tmpfs, so no earlier start can have written it."""
 
@@ -21,12 +20,15 @@ _SERVE = (
 )
 _MIGRATE = "cd /app/migrations && ! test -e broken && mkdir -p /data/schema && cp * /data/schema"
 """Like a real migration, it can be repeated without harm."""
+_IMPORT = "touch /uploads/import$(ls /uploads | grep -c import)"
+"""Each run leaves another file."""
 
 
 @dataclass
 class ShopService:
     role: str
-    """`site`, `backend`, `worker`, `database`, `tool` or `job`. Only a site publishes a port."""
+    """`site`, `backend`, `worker`, `database`, `job`, `tool` or `import`. Only a site publishes a port. The last two
+    are each in a profile with the name of their role."""
     tag: str = "1"
     revision: int = 1
     """An argument of its command."""
@@ -46,10 +48,6 @@ class ShopService:
     is_misspelled: bool = False
     """Whether its command names a program that does not exist."""
 
-    @property
-    def listens(self) -> bool:
-        return self.role not in ("worker", "job")
-
 
 @dataclass
 class TwinShop:
@@ -62,6 +60,11 @@ class TwinShop:
 
     def list_names(self, *roles: str) -> list[str]:
         return [name for name, service in self.services.items() if service.role in roles]
+
+    def find_name(self, role: str) -> str:
+        """Return the name of the site or the database."""
+        [name] = self.list_names(role)
+        return name
 
     def render_files(self) -> dict[str, str]:
         """Return the text of each file of the project, by its path."""
@@ -96,9 +99,9 @@ class TwinShop:
         }
         if service.role == "site":
             keys["ports"] = ["127.0.0.1:${WEB_PORT}:80"]
-        if service.role == "tool":
-            keys["profiles"] = [PROFILE]
-        if service.role != "job":  # Raftyard would watch each new container for five seconds.
+        if service.role in ("tool", "import"):
+            keys["profiles"] = [service.role]
+        if service.role not in ("job", "import"):  # Raftyard would watch each new container for five seconds.
             keys["deploy"] = {"update_config": {"monitor": "500ms"}}
         if service.replicas is not None:
             keys["deploy"]["replicas"] = service.replicas
@@ -108,12 +111,14 @@ class TwinShop:
         service = self.services[name]
         if service.role == "job":
             return _MIGRATE
+        if service.role == "import":
+            return _IMPORT
         reads = []
         if service.has_settings:
             reads.append("/etc/site.conf")
         if service.volume and set(service.depends_on) & set(self.list_names("job")):
             reads.append("/data/schema/*")
-        listen = "httpd -h /run/www;" if service.listens else ""
+        listen = "" if service.role == "worker" else "httpd -h /run/www;"
         return _SERVE.format(role=service.role, reads=" ".join(reads), listen=listen)
 
     def _list_mounts(self, service: ShopService) -> list[str]:

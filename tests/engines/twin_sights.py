@@ -15,7 +15,9 @@ import docker
 from twin_shop import REPORT
 
 _LABEL = "com.docker.compose."
-_ASK = r"""for name; do echo $name $(printf 'GET / HTTP/1.0\r\n\r\n' | timeout 1 nc $name 80 | tail -n 1) & done; wait"""
+_ASK = (
+    r"""for name; do echo $name $(printf 'GET / HTTP/1.0\r\n\r\n' | timeout 1 nc $name 80 | tail -n 1) & done; wait"""
+)
 OWN_FILES = "/tmp"
 """A place outside of all volumes, which lasts as long as its container."""
 
@@ -46,6 +48,11 @@ class SeenReplica:
     @property
     def role(self) -> str:
         return self.report.split()[0]
+
+    @property
+    def version(self) -> list[str]:
+        """Its command, image and variable."""
+        return self.report.split()[1:4]
 
     def has_older_settings(self, settings: int) -> bool:
         return "settings=" in self.report and f"settings={settings}" not in self.report.split()
@@ -131,7 +138,7 @@ def _visit(port: int) -> str | None:
     try:
         connection.request("GET", "/")
         return connection.getresponse().read().decode().strip()
-    except OSError, HTTPException:
+    except (OSError, HTTPException):
         return None
     finally:
         connection.close()
