@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from shlex import quote
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from raftyard.actors.errors import NotFound
 from raftyard.api.calling.polling import wait_until
 from raftyard.api.client import Client
 from raftyard.projects.ordering import add_dependencies, find_dependents, run_in_order
@@ -60,7 +61,7 @@ def start(client: Client, selection: Selection, is_waiting: bool, timeout_s: flo
             click.echo(f"{name} is not stopped{advice}")
     started = _start_services(client, services)
     if is_waiting:
-        raise click.exceptions.Exit(follow_services(client, started or services, timeout_s))
+        raise click.exceptions.Exit(follow_services(client, _omit_leaving(started or services), timeout_s))
 
 
 @click.command("restart")
@@ -93,7 +94,7 @@ def restart(client: Client, selection: Selection, is_waiting: bool, timeout_s: f
     for line in selection.list_changed_files(client, [match.service for match in matches]):
         click.echo(f"raftyard: warning: {line}", err=True)
     if is_waiting and changed:
-        raise click.exceptions.Exit(follow_services(client, changed, timeout_s))
+        raise click.exceptions.Exit(follow_services(client, _omit_leaving(changed), timeout_s))
 
 
 def _has_stopped(service: ServiceSummary) -> bool:
@@ -102,13 +103,28 @@ def _has_stopped(service: ServiceSummary) -> bool:
 
 
 def can_restart(service: ServiceSummary) -> bool:
-    return bool(service["replicas"]) and service["mode"] != "cron"
+    """Check whether a restart of its stack includes a service. As in Compose, it spares one that has left the file."""
+    return bool(service["replicas"]) and service["mode"] != "cron" and not service.get("is_leaving")
+
+
+def _omit_leaving(services: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
+    """Select the services to wait for. One that has left the file may be removed as soon as the others run."""
+    return [service for service in services if not service.get("is_leaving")] or services
 
 
 def stop_services(client: Client, services: Sequence[ServiceSummary], *, is_quiet: bool = False) -> list[str]:
     """Stop each service after its dependents. Returns the services whose end could not be confirmed."""
     specs = {service["name"]: service["spec"] for service in services}
+    leaving = {service["name"] for service in services if service.get("is_leaving")}
     unconfirmed = []
+
+    def stop_if_present(name: str) -> None:
+        try:
+            stop_service(name)
+        except NotFound:
+            # A service that has left the file is removed once the services that may use it have stopped.
+            if name not in leaving:
+                raise
 
     def stop_service(name: str) -> None:
         def list_tasks() -> list[Answer]:
@@ -122,7 +138,7 @@ def stop_services(client: Client, services: Sequence[ServiceSummary], *, is_quie
         elif not is_quiet:
             click.echo(f"{name} stopped")
 
-    run_in_order(find_dependents({name: spec.get("depends_on", ()) for name, spec in specs.items()}), stop_service)
+    run_in_order(find_dependents({name: spec.get("depends_on", ()) for name, spec in specs.items()}), stop_if_present)
     return sorted(unconfirmed)
 
 

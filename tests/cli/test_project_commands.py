@@ -21,6 +21,7 @@ from raftyard.api import Client, create_server
 from raftyard.api.errors import Malformed
 from raftyard.api.formats.query import FIELDS
 from raftyard.cli import main
+from raftyard.cli.stacks.lifecycle import stop_services
 from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow
@@ -95,6 +96,35 @@ def test_a_mistake_in_the_file_does_not_keep_a_project_from_stopping(client: Cli
     run("up --no-wait tool")
     Path("compose.yaml").write_text(SHOP.replace("nginx", "'${GONE:?}'"))
     assert run("stop").count(" stopped") == 3
+
+
+@pytest.fixture
+def leaving(client: Client) -> dict:
+    """The service `db`, which has left the file, and stays because the release waits for a node."""
+    run("up")
+    waiting = "later: {image: busybox, deploy: {placement: {constraints: [node.labels.disk == ssd]}}}"
+    Path("compose.yaml").write_text(f"name: shop\nservices: {{web: {{image: nginx}}, {waiting}}}")
+    run("up --no-wait")
+    service = client.service("shop_db")
+    assert service["is_leaving"]
+    return service
+
+
+def test_a_restart_spares_a_service_that_has_left_the_file(leaving: dict) -> None:
+    restarted = run("restart")
+    assert "shop_web restarts" in restarted
+    assert "shop_db" not in restarted
+
+
+def test_nobody_waits_for_the_start_of_a_service_that_has_left_the_file(leaving: dict) -> None:
+    run("stop web db")
+    lines = run("start --wait web db").splitlines()
+    assert [line for line in lines if "shop_db" in line] == ["shop_db starts"]
+
+
+def test_a_service_that_has_left_the_file_may_be_removed_during_a_stop(client: Client, leaving: dict) -> None:
+    client.delete("shop_db")
+    assert stop_services(client, [leaving]) == []
 
 
 def test_down_needs_only_the_name_and_can_be_repeated(client: Client) -> None:
