@@ -60,6 +60,7 @@ def enable_all_profiles(step: TwinStep) -> str:
 def accept_pruned_volumes(project: str, before: Sight, after: Sight) -> list[str]:
     """Return the commands with which a user agrees to start without the volumes that a prune has deleted."""
     pruned = [name for name in before.volumes if name not in after.volumes]
+    pruned += [f"{replica}:anonymous" for replica in sorted(before.anonymous - after.anonymous)]
     return [f"raftyard volume use {project}_{name} node_0 --accept-loss" for name in pruned]
 
 

@@ -48,7 +48,7 @@ class SequenceSide(TwinProject):
     def __init__(self, program: str, folder: Path, environment: dict[str, str], port: int) -> None:
         super().__init__(program, folder, environment | {"WEB_PORT": str(port)})
         self.port = port
-        self.before = Sight({}, {}, None)
+        self.before = Sight({}, {}, frozenset(), None)
         """What was there after the previous step."""
         self._files: dict[str, str] = {}
         (folder / "migrations").mkdir()
@@ -97,7 +97,7 @@ class SequencePlayer:
         theirs, ours = self._wait_until_equal()
         if step.program == "docker":
             for command in accept_pruned_volumes(self._ours.folder.name, self._ours.before, ours):
-                self._ours.run(command)
+                self._ours.try_to(command)  # Raftyard need not know the volumes of a removed service.
         self._theirs.before, self._ours.before = theirs, ours
         self._store_orders()
 

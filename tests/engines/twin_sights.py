@@ -68,6 +68,8 @@ class Sight:
     """The running containers, by names such as `web-1`."""
     volumes: dict[str, frozenset[str]]
     """The files in each named volume, and in `./uploads`."""
+    anonymous: frozenset[str]
+    """The replicas that have an anonymous volume of Raftyard, by names such as `web.1`."""
     page: str | None
     """What a visitor of the published port gets."""
 
@@ -83,10 +85,10 @@ def take_sight(engine: docker.APIClient, folder: Path, port: int) -> Sight:
             if name in replicas:
                 raise UnsettledError(f"{name} runs twice")
             replicas[name] = _read_replica(engine.inspect_container(container["Id"]), project)
-        volumes = _read_volumes(engine, folder)
+        listed = engine.volumes()["Volumes"] or []
     except (OSError, docker.errors.NotFound) as error:
         raise UnsettledError(f"{project} is changing: {error}") from error
-    return Sight(replicas, volumes, _visit(port))
+    return Sight(replicas, _read_volumes(listed, folder), _find_anonymous(listed, project), _visit(port))
 
 
 def ask_by_name(replica: SeenReplica, services: list[str]) -> dict[str, str]:
@@ -115,16 +117,22 @@ def _name_source(mount: dict, project: str) -> str:
     return _shorten_volume_name(mount["Name"], project) or "anonymous"
 
 
-def _read_volumes(engine: docker.APIClient, folder: Path) -> dict[str, frozenset[str]]:
+def _read_volumes(listed: list[dict], folder: Path) -> dict[str, frozenset[str]]:
     volumes = {"./uploads": _list_files(folder / "uploads")}
-    for volume in engine.volumes()["Volumes"] or ():
+    for volume in listed:
         if name := _shorten_volume_name(volume["Name"], folder.name):
             volumes[name] = _list_files(Path(volume["Mountpoint"]))
     return volumes
 
 
+def _find_anonymous(listed: list[dict], project: str) -> frozenset[str]:
+    """They have names such as `shop_db.1.85d69dd4e152`."""
+    matches = [re.match(rf"{project}_(\w+\.\d+)\.", volume["Name"]) for volume in listed]
+    return frozenset(match[1] for match in matches if match)
+
+
 def _shorten_volume_name(name: str, project: str) -> str | None:
-    """Return `data` for `shop_data`. Raftyard's anonymous volumes have names such as `shop_db.1.85d69dd4e152`."""
+    """Return `data` for `shop_data`. Anonymous volumes and other projects' volumes have no such name."""
     named = re.fullmatch(rf"{project}_(\w+)", name)
     return named and named[1]
 
