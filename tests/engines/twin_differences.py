@@ -22,7 +22,7 @@ class Mismatch(NamedTuple):
     ours: object
 
 
-class Situation(NamedTuple):
+class SequenceMoment(NamedTuple):
     steps: list[TwinStep]
     """All steps so far."""
     before: Sight
@@ -81,44 +81,44 @@ def stop_outdated_services(steps: list[TwinStep], before: Sight) -> str | None:
     return None
 
 
-def keeps_previous_release(mismatch: Mismatch, situation: Situation) -> bool:
+def keeps_previous_release(mismatch: Mismatch, moment: SequenceMoment) -> bool:
     """After a failure, Raftyard may still run the previous version of what Compose has taken down."""
-    if not situation.steps[-1].fails or mismatch.theirs is not None:
+    if not moment.steps[-1].fails or mismatch.theirs is not None:
         return False
     if mismatch.aspect != "started with":
         return mismatch.aspect != "files"
-    previous = situation.before.replicas.get(mismatch.subject)
-    return previous is not None and previous.version == situation.ours.replicas[mismatch.subject].version
+    previous = moment.before.replicas.get(mismatch.subject)
+    return previous is not None and previous.version == moment.ours.replicas[mismatch.subject].version
 
 
-def returns_anonymous_volume(mismatch: Mismatch, situation: Situation) -> bool:
+def returns_anonymous_volume(mismatch: Mismatch, moment: SequenceMoment) -> bool:
     """Raftyard may have more files in an anonymous volume, but none that `down --volumes` should have deleted."""
     if getattr(mismatch.theirs, "source", "") != "anonymous" or getattr(mismatch.ours, "source", "") != "anonymous":
         return False
-    commands = [step.command for step in situation.steps]
+    commands = [step.command for step in moment.steps]
     allowed = {name_order(number) for number in range(len(commands)) if "down --volumes" not in commands[number:]}
     return mismatch.theirs.files <= mismatch.ours.files <= allowed
 
 
-def replaces_restarted_site(mismatch: Mismatch, situation: Situation) -> bool:
+def replaces_restarted_site(mismatch: Mismatch, moment: SequenceMoment) -> bool:
     """The files that a site has outside of its volumes are lost in a restart."""
-    replica = situation.ours.replicas.get(mismatch.subject)
+    replica = moment.ours.replicas.get(mismatch.subject)
     if replica is None or replica.role != "site" or mismatch.aspect != OWN_FILES or mismatch.theirs is None:
         return False
-    return any(step.verb == "restart" for step in situation.steps) and mismatch.ours.files < mismatch.theirs.files
+    return any(step.verb == "restart" for step in moment.steps) and mismatch.ours.files < mismatch.theirs.files
 
 
-def keeps_removed_service(mismatch: Mismatch, situation: Situation) -> bool:
+def keeps_removed_service(mismatch: Mismatch, moment: SequenceMoment) -> bool:
     """A service that has left the file may run while another one runs with settings that could name it."""
-    replica = situation.ours.replicas.get(mismatch.subject)
+    replica = moment.ours.replicas.get(mismatch.subject)
     if replica is None or mismatch.theirs is not None:
         return False
-    return is_still_needed(replica.service, situation)
+    return is_still_needed(replica.service, moment)
 
 
-def is_still_needed(service: str, situation: Situation) -> bool:
-    shop = situation.steps[-1].shop
-    others = [replica for replica in situation.ours.replicas.values() if replica.service != service]
+def is_still_needed(service: str, moment: SequenceMoment) -> bool:
+    shop = moment.steps[-1].shop
+    others = [replica for replica in moment.ours.replicas.values() if replica.service != service]
     return service not in shop.services and any(replica.has_older_settings(shop.settings) for replica in others)
 
 

@@ -15,7 +15,7 @@ import docker
 from twin_differences import (
     EXCUSES,
     Mismatch,
-    Situation,
+    SequenceMoment,
     accept_pruned_volumes,
     enable_all_profiles,
     is_still_needed,
@@ -136,7 +136,7 @@ class SequencePlayer:
         raise AssertionError("\n".join([f"after step {len(self._steps) - 1}, {self._steps[-1]}", *map(str, faults)]))
 
     def _find_faults(self, theirs: Sight, ours: Sight) -> list[Mismatch]:
-        situation = Situation(self._steps, self._ours.before, ours)
+        moment = SequenceMoment(self._steps, self._ours.before, ours)
         their_facts = self._theirs.list_facts(theirs)
         our_facts = self._ours.list_facts(ours)
         common = sorted(theirs.replicas.keys() & ours.replicas.keys())
@@ -145,21 +145,21 @@ class SequencePlayer:
                 if name in self._theirs.before.replicas and name in self._ours.before.replicas:
                     facts[name, "restarted"] = side.before.replicas[name].pid != sight.replicas[name].pid
         return (
-            _list_unexcused(their_facts, our_facts, situation)
-            or self._find_early_removals(situation)
-            or _list_unexcused(*self._ask_each_other(common, theirs, ours), situation)
+            _list_unexcused(their_facts, our_facts, moment)
+            or self._find_early_removals(moment)
+            or _list_unexcused(*self._ask_each_other(common, theirs, ours), moment)
         )
 
-    def _find_early_removals(self, situation: Situation) -> list[Mismatch]:
+    def _find_early_removals(self, moment: SequenceMoment) -> list[Mismatch]:
         """Find the backends that `up` has removed although running settings may name them. Compose only removes them
         with `--remove-orphans`, so it cannot be the oracle here."""
         if self._steps[-1].verb != "up":
             return []
         return [
             Mismatch(name, "is still needed", replica.report, None)
-            for name, replica in situation.before.replicas.items()
+            for name, replica in moment.before.replicas.items()
             if replica.role == "backend" and "/uploads" not in replica.mounts
-            if name not in situation.ours.replicas and is_still_needed(replica.service, situation)
+            if name not in moment.ours.replicas and is_still_needed(replica.service, moment)
         ]
 
     def _ask_each_other(self, names: list[str], theirs: Sight, ours: Sight) -> tuple[Facts, Facts]:
@@ -179,10 +179,10 @@ class SequencePlayer:
                     Path(f"{replica.root}{place}", name_order(len(self._steps) - 1)).touch()
 
 
-def _list_unexcused(theirs: Facts, ours: Facts, situation: Situation) -> list[Mismatch]:
+def _list_unexcused(theirs: Facts, ours: Facts, moment: SequenceMoment) -> list[Mismatch]:
     mismatches = [Mismatch(*key, theirs.get(key), ours.get(key)) for key in theirs | ours]
     return [
         mismatch
         for mismatch in mismatches
-        if mismatch.theirs != mismatch.ours and not any(excuse.handler(mismatch, situation) for excuse in EXCUSES)
+        if mismatch.theirs != mismatch.ours and not any(excuse.handler(mismatch, moment) for excuse in EXCUSES)
     ]
