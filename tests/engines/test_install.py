@@ -67,6 +67,7 @@ def test_the_readme_leads_to_a_site_and_to_addresses_that_survive_updates(server
     server.shell("raftyard stack remove raftyard")
 
 
+@pytest.mark.release("long-host-tests")
 def test_the_api_makes_room_for_a_project_on_port_8000(server: Machine) -> None:
     web = "{image: busybox:1, init: true, command: httpd -f -h /site, ports: ['8000:80'], volumes: ['./site:/site']}"
     write_files(server.path("/srv/wiki"), {"compose.yaml": f"services: {{web: {web}}}", "site/index.html": "wiki"})
@@ -112,17 +113,21 @@ def test_the_second_installation_only_applies_changed_settings(server: Machine) 
     assert "it is encrypted" in server.shell("raftyard backup /tmp/monday.raftyard")
 
 
+@pytest.mark.release("long-host-tests")
 def test_the_installer_replaces_its_damaged_python(server: Machine) -> None:
+    before = running(server)
     server.shell(f"rm {DOWNLOADED}/lib/python{VERSION}/ssl.py")
 
     assert "Raftyard runs" in server.shell("raftyard install")
 
     assert server.path(f"{DOWNLOADED}/lib/python{VERSION}/ssl.py").exists()
-    until(lambda: running(server) == 2 and is_well(server), PATIENCE_S)
+    until(lambda: running(server) == before and is_well(server), PATIENCE_S)
 
 
+@pytest.mark.release("long-host-tests")
 def test_another_machine_joins_and_is_upgraded_over_ssh(server: Machine, other: Machine) -> None:
-    server.shell("raftyard install --set DEFAULT_HOST=10.0.0.1")
+    before = running(server)
+    server.shell("raftyard install --set DEFAULT_HOST=10.0.0.1 --set PORT=9000")
     assert "belongs to this cluster" in server.shell(
         "SUDO_USER=me raftyard install root@10.0.0.2 --set RUNTIME=process"
     )
@@ -133,7 +138,7 @@ def test_another_machine_joins_and_is_upgraded_over_ssh(server: Machine, other: 
     # Before, its node gets no processes.
     until(lambda: "runtimes" in server.run("raftyard node inspect node_1 -o json").stdout, PATIENCE_S)
     server.shell("raftyard service create jobs --replicas 4 -- sleep 1234")
-    until(lambda: running(server) == 6, PATIENCE_S)
+    until(lambda: running(server) == before + 4, PATIENCE_S)
 
     # Another version, although its number is the same.
     old = program_of(server)

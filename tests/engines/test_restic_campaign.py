@@ -23,15 +23,16 @@ pytestmark = [
 ]
 
 FIRST = int(os.environ.get("RAFTYARD_SEED", "1"))
-IN_CI = [("processes", 1544), ("docker", 920)]
-"""The first has a killed server, a loss that the backup of the cluster finds, and a shared database. The second has two
-repositories, whose backups pause the same container, and a nested database. No job has to wait for a lock."""
+IN_CI = pytest.param("processes", 1544, id="processes-ci")
+"""It has a killed server, a loss that the backup of the cluster finds, and a shared database."""
+TWO_REPOSITORIES = pytest.param("docker", 920, id="two-repositories", marks=pytest.mark.release("backups"))
+"""Their backups pause the same container, which has a nested database."""
 COUNTS = {"processes": 150, "docker": 50, "no-room": 30} if IS_FULL else {"processes": 14, "docker": 6, "no-room": 6}
 KINDS = [kind for kind, count in COUNTS.items() for _ in range(count)]
 LONGER = [pytest.param(kind, seed, marks=pytest.mark.release("backups")) for seed, kind in enumerate(KINDS, FIRST)]
 
 
-@pytest.mark.parametrize(("kind", "seed"), [*[pytest.param(*case, id=f"{case[0]}-ci") for case in IN_CI], *LONGER])
+@pytest.mark.parametrize(("kind", "seed"), [IN_CI, TWO_REPOSITORIES, *LONGER])
 def test_every_success_of_a_backup_is_true(kind: str, seed: int) -> None:
     docker = engine_socket("docker")  # Its namespaces also hold the disks that this mounts.
     history = draw_history(seed, kind)
