@@ -58,6 +58,7 @@ def test_missing_programs_are_installed_if_the_user_agrees(
     assert capsys.readouterr().out.endswith("found: restic 0.14.0\n") == agrees
 
 
+@pytest.mark.slow
 def test_a_package_that_cannot_be_installed_ends_the_installation(programs: Path) -> None:
     script(programs / "apt-get", "echo 'E: Unable to locate package restic' >&2; exit 100")
     with pytest.raises(Failed, match="Unable to locate package restic\nInstall them yourself"):
