@@ -1,8 +1,8 @@
 """Finds the lines that say why a program has ended.
 
-They are rarely the last ones. Node.js, Go, Java and PHP print a stack after the error, and supervisors such as gunicorn
-and npm add lines about shutting down. So stack frames are skipped, and the last line that looks like an error is shown
-with its neighbours. The patterns only choose what is quoted; nothing is decided by them.
+They are rarely the last ones. Node.js, Go, Java, PHP and Ruby print a stack after the error, and supervisors such as
+gunicorn and npm add lines about shutting down. So stack frames are skipped, and the last line that looks like an error
+is shown with its neighbours. The patterns only choose what is quoted; nothing is decided by them.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ _LINES_AFTER = 3
 _PYTHON_FRAME = re.compile(r' {1,8}File "')
 _FRAME = re.compile(
     r"\s{1,16}at \S"  # Node.js and Java
-    r"|\s{1,16}\.\.\. \d{1,9} (?:more|common frames|lines matching)"
+    r"|\s{1,16}\.\.\. \d{1,9} (?:more|common frames|lines matching|levels)"
+    r"|(?:\s{1,16}from )?[^\s:]{1,250}:\d{1,9}:in (?:[`'][^']{1,200}'|\w{1,200})$|\s{1,16}from \S{1,250}:\d"  # Ruby
     r"|(?:PHP )?(?:#\d{1,9} |Stack trace:| {1,3}thrown in | {1,3}\d{1,9}\. \S{1,200}\(\) )"
     r"|goroutine \d{1,19} .{0,80}\]:$|created by \S|\t\S{1,250}\.(?:go|s):\d"
     r"|Traceback \(most recent call last\):"
@@ -34,6 +35,7 @@ _GO_PLACE = re.compile(r"\t\S{1,250}\.(?:go|s):\d")
 _ERROR = re.compile(
     r"(?:Error|Exception)(?: \[\w{1,60}\])?:|^(?:panic|fatal error|Caused by): |^Exception in thread "
     r"|(?:Fatal|Parse) error: |\bFATAL\b|\bpanicked at |APPLICATION FAILED TO START"
+    r"|:\d{1,9}:in [`'][^']{1,200}': |\w::\w{1,100}: "  # Ruby
 )
 _COMPLAINT = re.compile(
     r"\b(?:error|fatal|emerg|failed|cannot|can't|could not|unable|denied|refused|not found|no such|no space|missing"

@@ -39,6 +39,11 @@ OUTPUTS = {
     "PHP Fatal error:  Uncaught PDOException: could not find driver in /app/db.php:3": "@\nStack trace:\n"
     + "#0 /app/index.php(9): connect()\n" * 40
     + "#41 {main}\n  thrown in /app/db.php on line 3\n",
+    "/app/config.ru:3:in `fetch': key not found: SECRET (KeyError)": "@\n"
+    + "\tfrom /gems/rack/builder.rb:116:in `eval'\n" * 40,
+    'PG::UndefinedTable: relation "custmers" does not exist': "rails aborted!\n@\n"
+    + "/gems/active_record/migration.rb:7:in 'Migration#up'\n" * 40
+    + "Tasks: TOP => db:migrate\n",
 }
 
 
