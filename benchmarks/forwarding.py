@@ -18,7 +18,8 @@ from unittest.mock import patch
 import msgspec
 
 from raftyard.actors.ingress.ports import proxy_process
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.proxy_interface import PublishedPort
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.actors.state.specs.service import HostPort
 

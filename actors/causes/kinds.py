@@ -233,6 +233,11 @@ class WaitsForPredecessor(Wait, frozen=True):
     sentence = "waiting until its predecessor has ended, which writes to the same data"
 
 
+class WaitsForPage(Wait, frozen=True):
+    answers: str
+    sentence = "waiting for a good response: the new replica answers {answers}"
+
+
 class WaitsForPort(Wait, frozen=True):
     port: int
     sentence = "waiting until the new replica listens on port {port}"

@@ -38,6 +38,7 @@ from .domains import domain_faults, spelled_out, with_guards
 from .errors import InvalidCall, unknown
 from .expansion import SizeLimit
 from .names import check_cluster, service_name
+from .pages import page_faults, spell_out_pages
 from .standbys import standby_faults
 from .wrong_types import converted
 
@@ -97,6 +98,8 @@ def _with_explicit_defaults(body: Mapping[str, Any]) -> dict[str, Any]:
     restart = said.get("restart")
     if isinstance(domains, list | tuple):
         said["domains"] = [spelled_out(domain) for domain in domains]
+    if "check_pages" in said:
+        said["check_pages"] = spell_out_pages(said["check_pages"])
     if isinstance(ports, list | tuple):
         said["ports"] = [{"mode": "ingress", **port} if isinstance(port, Mapping) else port for port in ports]
     default_s = RestartPolicy().delay_s
@@ -183,6 +186,7 @@ def _faults(spec: ServiceSpec, body: Mapping[str, Any]) -> Iterator[InvalidCall]
             yield InvalidCall(f"$.restarts_with[{i}]", f"{other[:100]} is no dependency", "add it to depends_on")
     yield from port_faults(spec)
     yield from domain_faults(spec)
+    yield from page_faults(spec)
     for name in kept.custom:
         yield from resource_faults(name, f"$.reservations.custom.{name}")
     yield from _gpu_faults(kept)

@@ -38,6 +38,18 @@ class Kind(msgspec.Struct, frozen=True, kw_only=True):
     fails_after_s: float | None = None
     """How long `--wait` gives a service with this problem to recover before it fails. None: as long as its time limit
     allows."""
+    may_concern: Literal["", "update", "old-replicas", "clients", "last-run"] = ""
+    """What else than a change the problem may be about, so that it does not count against the change. update: the
+    update to another version. old-replicas: during an update, the replicas that it is meant to fix. clients: the old
+    replicas, until the new ones are ready. last-run: an earlier run of a job or a cron service."""
+    explains: tuple[str, ...] = ()
+    """The causes of failed changes for which a verdict quotes this problem."""
+    progress: str = ""
+    """What the progress of a change says while it waits for this problem to pass."""
+    spares_replicas: bool = False
+    """Whether it fails a change although nothing is wrong with the replicas. A rollback can return to their version."""
+    may_follow_any_change: bool = False
+    """Whether a change of one service can cause it in any other, so that its verdict warns of it."""
     stops_clients: bool = False
     """Whether clients of ports or domains are not served, whatever the replicas do."""
     is_cause: bool = False
@@ -89,6 +101,7 @@ KINDS: Mapping[str, Kind] = {
         fails_after_s=30,
         is_cause=True,
         about="{part}{of_host}",
+        spares_replicas=True,
     ),
     "disk-failing": Kind(
         severity="error",
@@ -204,23 +217,28 @@ KINDS: Mapping[str, Kind] = {
         sentence="The update of {service} to {version} failed.",
         command="raftyard service rollback {service}",
         fails_after_s=0,
+        may_concern="update",
+        explains=("rolled-back", "job-failed", "update-failed"),
     ),
     "held-by-job": Kind(
         severity="error",
         sentence="{service} is down, because the job {job} has failed.",
-        reason="Fix the job and deploy again, or roll back.",
+        reason="Fix the job and deploy again.",
         command="raftyard logs {job}",
     ),
     "version-held": Kind(
         severity="warning",
         sentence="{held} waits for {other}, which {state}.",
         command=INSPECT,
+        spares_replicas=True,
     ),
     "rollback-failed": Kind(
         severity="error",
         sentence="The rollback of {service} failed.",
         command=INSPECT,
         fails_after_s=0,
+        may_concern="update",
+        explains=("rolled-back", "rollback-failed"),
     ),
     "update-blocked": Kind(
         severity="error",
@@ -235,9 +253,14 @@ KINDS: Mapping[str, Kind] = {
         reason="{reason}",
         command=INSPECT,
         fails_after_s=0,
+        explains=("job-failed",),
     ),
     "cannot-start": Kind(
-        severity="error", sentence="{service} cannot start: {problem}.", command=INSPECT, fails_after_s=5
+        severity="error",
+        sentence="{service} cannot start: {problem}.",
+        command=INSPECT,
+        fails_after_s=5,
+        explains=("job-failed",),
     ),
     "ends-repeatedly": Kind(
         severity="warning",
@@ -251,6 +274,7 @@ KINDS: Mapping[str, Kind] = {
         sentence="The database {service} ended{exit} during its first start.",
         reason="{reason}{more}",
         command=LOGS,
+        explains=("first-start-failed",),
     ),
     "crashing": Kind(
         severity="error",
@@ -258,6 +282,8 @@ KINDS: Mapping[str, Kind] = {
         reason="It crashed {times}{exit}.",
         command=LOGS,
         fails_after_s=0,
+        may_concern="last-run",
+        explains=("job-failed",),
     ),
     "failed": Kind(
         severity="error",
@@ -265,6 +291,8 @@ KINDS: Mapping[str, Kind] = {
         reason="The restart policy does not start {them} again. {exit}",
         command=LOGS,
         fails_after_s=0,
+        may_concern="last-run",
+        explains=("job-failed",),
     ),
     "database-ended": Kind(
         severity="error",
@@ -278,6 +306,7 @@ KINDS: Mapping[str, Kind] = {
         sentence="{replicas} exited with code {code}.",
         reason="The restart policy does not start {them} again.",
         command=LOGS,
+        explains=("exited",),
     ),
     "no-primary": Kind(
         severity="error",
@@ -298,6 +327,7 @@ KINDS: Mapping[str, Kind] = {
         "{service}=0`, `raftyard volume remove {volume} --node {node}` and `raftyard service scale {service}=1`.",
         command="raftyard volume inspect {volume}",
         fails_after_s=5,
+        spares_replicas=True,
     ),
     "standby-cannot-copy": Kind(
         severity="warning",
@@ -306,6 +336,7 @@ KINDS: Mapping[str, Kind] = {
         "`raftyard service rebuild-standby {service} {node}` deletes its old data first.",
         command="raftyard logs {replica}",
         fails_after_s=30,
+        spares_replicas=True,
     ),
     "standby-without-host": Kind(
         severity="warning",
@@ -313,6 +344,7 @@ KINDS: Mapping[str, Kind] = {
         reason="{risk} The primary and its standbys need three hosts. Add a host, or make room on one.",
         command="raftyard host list",
         fails_after_s=10,
+        spares_replicas=True,
     ),
     "standby-missing": Kind(
         severity="warning", sentence="{service} {has}: {causes}.", reason="{risk} {more}", command=INSPECT
@@ -790,6 +822,7 @@ KINDS: Mapping[str, Kind] = {
         command=INSPECT,
         fails_after_s=3,
         stops_clients=True,
+        may_concern="old-replicas",
     ),
     "listens-elsewhere": Kind(
         severity="error",
@@ -797,6 +830,8 @@ KINDS: Mapping[str, Kind] = {
         command=INSPECT,
         fails_after_s=20,
         stops_clients=True,
+        may_concern="clients",
+        progress="not listening yet",
     ),
     "not-listening": Kind(
         severity="error",
@@ -804,6 +839,8 @@ KINDS: Mapping[str, Kind] = {
         command=LOGS,
         fails_after_s=600,
         stops_clients=True,
+        may_concern="clients",
+        progress="not listening yet",
     ),
     "program-missing": Kind(
         severity="error",
@@ -819,6 +856,8 @@ KINDS: Mapping[str, Kind] = {
         reason="",
         command=INSPECT,
         fails_after_s=300,
+        progress="waiting for its certificate",
+        spares_replicas=True,
     ),
     "domain-closed": Kind(
         severity="error",
@@ -826,6 +865,7 @@ KINDS: Mapping[str, Kind] = {
         command=INSPECT,
         fails_after_s=3,
         stops_clients=True,
+        spares_replicas=True,
     ),
     "dashboard-pending": Kind(
         severity="notice", sentence="The certificate of the dashboard at {domain} is being requested."
@@ -846,6 +886,8 @@ KINDS: Mapping[str, Kind] = {
         reason="Until then, visitors there may get in without the new password, or from other addresses.",
         command="raftyard status",
         fails_after_s=30,
+        progress="waiting until all hosts have its guards",
+        spares_replicas=True,
     ),
     "domain-unguarded": Kind(
         severity="warning",
@@ -954,6 +996,8 @@ KINDS: Mapping[str, Kind] = {
         command=LOGS,
         fails_after_s=25,
         stops_clients=True,
+        may_concern="clients",
+        progress="most requests fail",
     ),
     "replica-fails": Kind(
         severity="error",
@@ -971,7 +1015,7 @@ KINDS: Mapping[str, Kind] = {
     "port-unused": Kind(
         severity="warning",
         sentence="{service} publishes port {port}, but does not listen on it.",
-        reason="Remove the port, or let the program listen on it.",
+        reason="It may still be starting. Otherwise, remove the port, or let the program listen on it.",
         command=INSPECT,
     ),
     "network-divided": Kind(
@@ -1018,6 +1062,8 @@ KINDS: Mapping[str, Kind] = {
         sentence="The last update of {service} failed and was rolled back.",
         command=LOGS,
         fails_after_s=0,
+        may_concern="update",
+        explains=("rolled-back",),
     ),
     "job-awaited": Kind(
         severity="warning",
@@ -1037,15 +1083,20 @@ KINDS: Mapping[str, Kind] = {
         sentence="{service} keeps running out of memory.",
         reason="It was killed {times}, most recently because {cause}. {reason}",
         command="raftyard stats --since 24h",
+        may_follow_any_change=True,
     ),
     "out-of-memory": Kind(
-        severity="notice", sentence="{service} was killed, because {cause}.", command="raftyard stats"
+        severity="notice",
+        sentence="{service} was killed, because {cause}.",
+        command="raftyard stats",
+        may_follow_any_change=True,
     ),
     "image-unknown": Kind(
         severity="warning",
         sentence="Could not check for a newer image of {service}; the current one keeps running.",
         command="raftyard service update {service} --pull",
         fails_after_s=0,
+        spares_replicas=True,
     ),
     "start-command-failed": Kind(
         severity="error",
@@ -1053,6 +1104,7 @@ KINDS: Mapping[str, Kind] = {
         reason="{reason} The container keeps running.",
         command="raftyard service restart {service}",
         fails_after_s=0,
+        may_concern="old-replicas",
     ),
     "port-pending": Kind(
         severity="notice",
@@ -1060,6 +1112,8 @@ KINDS: Mapping[str, Kind] = {
         reason="",
         command=LOGS,
         fails_after_s=600,
+        may_concern="clients",
+        progress="not listening yet",
     ),
     "still-simulated": Kind(
         severity="warning",
@@ -1163,6 +1217,12 @@ def problem(
     return view
 
 
+def kind_of(view: ProblemView) -> Kind:
+    """Return the kind of a problem. The failures that only verdicts have, and the kinds of newer hosts, get one without
+    attributes."""
+    return KINDS.get(view["kind"]) or Kind(severity=view["severity"], sentence=view["sentence"])
+
+
 def in_cluster(problem: ProblemView, cluster: str) -> ProblemView:
     """The problem with a command that works for this cluster. Commands use cluster 0 by default."""
     if cluster == "0" or problem["command"].partition(" ")[0] != "raftyard" or "cluster" in problem:
@@ -1177,8 +1237,7 @@ def by_severity(problems: list[ProblemView]) -> list[ProblemView]:
 
     def rank(view: ProblemView) -> tuple[int, ...]:
         severity, place = SEVERITIES.index(view["severity"]), order.get(view["kind"], len(order))
-        is_cause = view["kind"] in KINDS and KINDS[view["kind"]].is_cause
-        return not is_cause, view.get("stops") != "clients", severity, "stops" not in view, place
+        return not kind_of(view).is_cause, view.get("stops") != "clients", severity, "stops" not in view, place
 
     return sorted(problems, key=rank)
 

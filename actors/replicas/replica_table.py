@@ -7,6 +7,7 @@ from collections import defaultdict
 import msgspec
 
 from ..causes.kinds import Cause
+from ..ingress.ports.site_replicas import GateState
 from ..runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey
 from ..state.specs.service import HostPort
 from ..state.values.commands import Ended
@@ -58,6 +59,8 @@ class TrackedReplica(msgspec.Struct, kw_only=True):
     late_port: int = 0
     """The port on which the replica has to listen before it gets clients, if it is late enough to deserve a notice.
     Otherwise 0."""
+    gate: GateState | None = None
+    """How far a new replica of a site has come with its pages. None unless it had to wait for them."""
     port_aliases: tuple[tuple[HostPort, HostPort], ...] = ()
     aliases_end_ns: int = 0
     """`port_aliases` are the aliases that the replica was last assigned. This is when they close, once they are no

@@ -28,9 +28,6 @@ class Judgement(NamedTuple):
     reason: str = ""
     is_about_some_paths: bool = False
     """Whether the rest of the site works."""
-    is_warning: bool = False
-    """Whether only the host's own requests have failed, without a previous version to compare with. The site may just
-    be waiting for its user's next command, such as a migration."""
 
     @property
     def severity(self) -> int:

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+from ..problems.kinds import kind_of
 from ..responses import ServiceRollout
 from .facts import RolloutFacts, Versions
 from .progress import JOBS, SUSPENDED, is_suspended
 
-_NOT_BROKEN = ("paused", "overtaken", "unreachable", "image-unknown", "version-held")
-"""The causes and kinds of problems that do not mean that the replicas are broken."""
+_NOT_BROKEN = ("paused", "overtaken", "unreachable")
+"""The causes that do not mean that the replicas are broken."""
 
 
 def describe_outcome(facts: RolloutFacts, verdict: ServiceRollout) -> str:
     """Describe the state of a service in words that follow its name: `still runs release 2`."""
     service, versions = facts["service"], facts["versions"]
     current, is_new = _name_versions([versions["current"]], versions), versions["current"] in versions["new"]
-    has_failed = "problem" in verdict and {verdict["cause"], verdict["problem"]["kind"]}.isdisjoint(_NOT_BROKEN)
+    is_blamed = "problem" in verdict and not kind_of(verdict["problem"]).spares_replicas
+    has_failed = is_blamed and verdict["cause"] not in _NOT_BROKEN
     if service["mode"] == "cron":
         if is_suspended(service):
             return f"is {SUSPENDED}"

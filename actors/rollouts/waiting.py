@@ -95,7 +95,7 @@ def rollout_error(rollout: RolloutView) -> RolloutFailed:
     causes = {service["name"]: service["cause"] for service in rollout["services"] if "cause" in service}
     problem = next(service["problem"] for service in rollout["services"] if "problem" in service)
     is_stuck = all(cause in ("stuck", "update-failed", "unreachable") for cause in causes.values())
-    hint = "fix the cause, or roll back" if is_stuck and "unreachable" not in causes.values() else ""
+    hint = "fix the cause" if is_stuck and "unreachable" not in causes.values() else ""
     command = rollout.get("command") or problem["command"]
     error = (RolloutStuck if is_stuck else RolloutFailed)(rollout["message"], hint=hint, command=command)
     error.causes = causes

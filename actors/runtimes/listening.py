@@ -12,7 +12,7 @@ import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from ipaddress import IPv6Address, ip_address
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from .interface import ObservedReplica, PortCheck
 
@@ -23,6 +23,8 @@ _CONNECT_S = 1.0
 _CLOSED_S = 0.1
 """An engine that publishes a port accepts connections, and closes them within this time if the replica refuses."""
 _LISTEN, _UNCONNECTED = "0A", "07"
+_ACCEPTS = "00010000"
+"""The flags of a Unix socket that listens."""
 _FIRST_EPHEMERAL_PORT = 32_768
 """The start of the ports that Linux gives to programs that only send."""
 _ANY = ("0.0.0.0", "::")
@@ -38,6 +40,21 @@ def has_reachable_socket(process: Path) -> bool:
             bound = [_read_socket(row[1]) for row in rows if row[3] == _UNCONNECTED]
             sockets += [(address, port) for address, port in bound if port < _FIRST_EPHEMERAL_PORT]
     return any(not _is_loopback(address) for address, _ in sockets)
+
+
+def has_socket_in(process: Path, folders: Iterable[str]) -> bool:
+    """Check whether a program in the network of this process listens on a Unix socket in one of these folders."""
+    shared = [_resolve_run(folder) for folder in folders]
+    with suppress(OSError), (process / "net" / "unix").open(errors="replace") as lines:
+        rows = (line.rstrip("\n").split(maxsplit=7) for line in lines)
+        paths = (_resolve_run(row[7]) for row in rows if len(row) == 8 and row[3] == _ACCEPTS)
+        return any(path.is_relative_to(folder) for path in paths for folder in shared)
+    return False
+
+
+def _resolve_run(path: str) -> PurePosixPath:
+    """In nearly all images, /var/run is a link to /run."""
+    return PurePosixPath(path.removeprefix("/var") if f"{path}/".startswith("/var/run/") else path)
 
 
 def sockets_of(process: Path) -> list[Socket]:

@@ -81,6 +81,7 @@ class Spec(TypedDict, total=False):
     direct_ports: bool | None
     pre_start_of: str | None
     reruns: int | None
+    check_pages: Sequence[Page] | None
 
 
 class Reservations(TypedDict, total=False):
@@ -405,6 +406,12 @@ class Keep(TypedDict, total=False):
 
 class NestedCluster(TypedDict, total=False):
     capacity: int | None
+
+
+class Page(TypedDict, total=False):
+    path: Required[str]
+    domain: str
+    status: int
 
 
 class SettingsChanges(TypedDict, total=False):

@@ -254,6 +254,7 @@ FIELDS = {
     "accept_loss": Field(lambda req: _flag(req, "accept_loss"), {"type": "boolean", "default": False}),
     "as_sent": Field(lambda req: _flag(req, "as_sent"), {"type": "boolean", "default": False}),
     "pull": Field(lambda req: _flag(req, "pull"), {"type": "boolean", "default": False}),
+    "no_check": Field(lambda req: _flag(req, "no_check"), {"type": "boolean", "default": False}),
     "keep_stopped": Field(lambda req: _flag(req, "keep_stopped"), {"type": "boolean", "default": False}),
     "backup_within_s": Field(_backup_time, {"type": "number", "minimum": 0, "maximum": MAX_BACKUP_WITHIN_S}),
     "sizes": Field(lambda req: _flag(req, "sizes"), {"type": "boolean", "default": True}),

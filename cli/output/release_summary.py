@@ -55,7 +55,7 @@ def _is_only_scaled(before: ServiceSummary, after: ServiceSummary) -> bool:
     return has_same_image and {**before["spec"], "replicas": 0} == {**after["spec"], "replicas": 0}
 
 
-def describe_failure(stack: str, rollout: RolloutView, logs_command: str) -> Iterator[str]:
+def describe_failure(stack: str, rollout: RolloutView, logs_command: str, *, has_job: bool) -> Iterator[str]:
     """Yield the causes with the last output, the state of each service, and the commands that help."""
     failed = {verdict["name"]: verdict["problem"] for verdict in rollout["services"] if "problem" in verdict}
     subject = f"Release {rollout['release']['number']}" if "release" in rollout else "The deployment"
@@ -71,7 +71,7 @@ def describe_failure(stack: str, rollout: RolloutView, logs_command: str) -> Ite
     outcomes = {service["name"]: service["outcome"] for service in rollout["services"] if "outcome" in service}
     yield from _align_services(stack, outcomes | rollout.get("leaving", {}))
     if any(verdict.get("cause") == "rolled-back" for verdict in rollout["services"]):
-        yield "The update was rolled back where it failed. Migrations are not undone."
+        yield "The update was rolled back where it failed." + (" Migrations are not undone." if has_job else "")
     yield f"Logs: {logs_command}"
     commands = [problem["command"] for problem in failed.values() if problem["command"]]
     commands = [command for command in commands if command.split()[:2] != logs_command.split()[:2]]

@@ -18,6 +18,7 @@ import msgspec
 from raftyard.actors.errors import command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted
+from raftyard.actors.rollouts.progress import JOBS
 from raftyard.actors.rollouts.waiting import MIN_PAUSE_S, poll_rollout, versions_in
 from raftyard.api.calling.rollouts import read_removal, read_rollout
 from raftyard.api.client import Client
@@ -143,7 +144,8 @@ def _follow(
     logs = command_line("logs", *filter(None, troubled[:MAX_SERVICES] or [stack]), cluster=client.cluster)
     if rollout["state"] == "failed" and stack:
         screen.clear()
-        echo_wrapped("\n".join(map(printable, describe_failure(stack, rollout, logs))), err=True)
+        has_job = any(service["mode"] in JOBS for answer in changed for service in answer["services"])
+        echo_wrapped("\n".join(map(printable, describe_failure(stack, rollout, logs, has_job=has_job))), err=True)
         echo_restore_advice(rollout.get("undoing_backups", ()), is_rolled_back="command" not in rollout, err=True)
         return FAILED
     if rollout["state"] == "failed":
@@ -157,7 +159,9 @@ def _follow(
     if late := ", ".join([name for name, service in services.items() if service["state"] != "succeeded"]):
         click.echo(f"raftyard: not ready after {timeout_s:g} s: {late}; the deployment continues", err=True)
         endings = [f"To end the running job: {command}" for command in _find_ending_commands(rollout)]
-        lines = [*describe_late_replicas(client, troubled), *endings, f"Logs: {logs}"]
+        explained = [problem.get("service") for problem in rollout["problems"] if problem["kind"] == "start-overdue"]
+        unexplained = [service for service in troubled if service not in explained]
+        lines = [*describe_late_replicas(client, unexplained), *endings, f"Logs: {logs}"]
         echo_wrapped("\n".join(map(printable, lines)), err=True)
     elif on_success is not None:
         screen.clear()

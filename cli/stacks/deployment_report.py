@@ -162,11 +162,10 @@ def _name_uncertain_jobs(before: StackDetail, deployed: StackDetail, after: Stac
 
 
 def _echo_missing_settings(deployed: StackDetail, notes: Notes) -> None:
-    """Print the settings that the stack has, but its file lacks. With Docker's networking, they are printed every time,
-    because the file would open ports on another server."""
+    """Print the settings that the stack has, but its file lacks."""
     if missing := deployed.get("missing_settings"):
         text = describe_missing_settings(missing)
-        if notes.is_new(text) or "docker_networks" in deployed:
+        if notes.is_new(text):
             click.echo(f"raftyard: {text}", err=True)
 
 

@@ -34,6 +34,7 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     choice: ServiceChoice = ALL_SERVICES
     force_recreate: bool = False
     skips_backup: bool = False
+    skips_checks: bool = False
     import_data: bool = False
     send: tuple[str, ...] = ()
     import_image: str = IMPORT_IMAGE

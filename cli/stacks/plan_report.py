@@ -116,6 +116,9 @@ def _service_lines(service: dict[str, Any]) -> Iterator[str]:
         if change["field"] == "reruns":
             yield "    runs again, because the files that it mounts have changed, or the command names it"
             continue
+        if change["field"] == "force_update":
+            yield "    gets new replicas, because it is built again or forced to restart"
+            continue
         replaces = " (replaces replicas)" if change["replaces"] else ""
         before, after = _value(change["before"]), _value(change["after"])
         # The same text on both sides: only hidden parts differ.
@@ -131,7 +134,8 @@ def _service_lines(service: dict[str, Any]) -> Iterator[str]:
     if replacement and service["replaces"] and replacement["on_failure"] != "rollback":
         yield f"    {describe_reaction(replacement)}"
     nodes = service["nodes"].items()
-    for node, counts in list(nodes)[:NODES_SHOWN]:
+    is_in_place = len(nodes) == 1 and all(counts["starts"] == counts["stops"] for _, counts in nodes)
+    for node, counts in [] if is_in_place else list(nodes)[:NODES_SHOWN]:
         signed = {"+": counts["starts"], "-": counts["stops"]}
         moved = " ".join(f"{sign}{count}" for sign, count in signed.items() if count)
         yield f"    {node} {moved}"

@@ -12,7 +12,8 @@ from msgspec.structs import replace
 from network_hosts import Namespace, skip_without_namespaces
 from waiting import until
 
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort, StrangerFaults
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.proxy_interface import PublishedPort, StrangerFaults
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.actors.ingress.ports.stranger_source import StrangerSource
 from raftyard.actors.programs.proxy.agreed import PROVIDE_STRANGER, STRANGER

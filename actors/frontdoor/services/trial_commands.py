@@ -47,8 +47,7 @@ def choose_record(trial: Trial, judgement: Judgement, *, began_s: float, is_comp
         # Silence does not disprove a failure, but another deployment gets the same chance as any on a quiet site.
         has_passed = stage == "retried" and min(began_s, trial["running_s"]) >= MONITOR_S
         return unrecorded if stage == "suspected" or has_passed else None
-    is_warning = judgement.is_warning and stage != "retried"
-    recorded = replace(unrecorded, serves_nobody=True, is_warning=is_warning)
+    recorded = replace(unrecorded, serves_nobody=True)
     if state == "suspected" and not stage:
         return recorded
     if state == "down" and stage != "confirmed":
@@ -62,7 +61,7 @@ def _explain_failure(trial: Trial, judgement: Judgement, cluster: str) -> str:
         visited = trial["site"]["name"] if "site" in trial else trial["service"]
         command = command_line("logs", "--requests", "--errors", visited, cluster=cluster)
         sentences.append(f"If they came through a domain, `{command}` shows their paths.")
-    sentences.append(advise_on_failures(may_be_warming_up=not trial["has_check"]))
+    sentences.append(advise_on_failures(is_in_stack=trial["is_in_stack"]))
     return " ".join(sentences)
 
 

@@ -6,7 +6,8 @@ from __future__ import annotations
 from ...runtimes.interface import ComposeRival, DesiredReplica
 from ...state.specs.domains import DEFAULT_PORT, address_of
 from ...state.specs.service import HostPort
-from .proxy_interface import Backend, PublishedPort, ServiceRanks
+from .backend import Backend
+from .proxy_interface import PublishedPort, ServiceRanks
 
 _SUBSTITUTE_IP = "127.0.0.2"
 """The address of substitute ports. No port that Raftyard adds for a domain has it."""

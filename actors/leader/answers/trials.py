@@ -44,7 +44,7 @@ class _Survey:
             update = service.update
             if update is None or service.previous is None or not update.is_updating or not update.previous_ran:
                 continue
-            if update.message or update.restored_version is not None or not _is_judged(service):
+            if update.message or update.restored_version is not None or not service.is_checked:
                 continue
             is_in_stack = service.stack and not service.spec.is_job
             sites = self._sites_in_front(service.stack).get(service.name, []) if is_in_stack else []
@@ -82,7 +82,7 @@ class _Survey:
         for service in services:
             if read_stage(service):
                 trial = self._describe_trial(service, math.inf)
-            elif service.name in watched and service.replicas and _is_judged(service):
+            elif service.name in watched and service.replicas and service.is_checked:
                 age_s = self._source.state.measure_version_age_s(service, self._source.now_ms)
                 if age_s >= MAX_START_S:
                     continue
@@ -102,6 +102,7 @@ class _Survey:
             now_ms=self._source.now_ms,
             held_until_ms=0,
             has_check=service.spec.has_health_check,
+            is_in_stack=bool(service.stack),
             has_listened=service.last_listened > 0,
             is_update=False,
             running_s=0.0,
@@ -132,7 +133,7 @@ class _Survey:
         """List the unchanged sites of a stack, by each of their dependencies that is being replaced."""
         sites: dict[str, list[SiteInFront]] = {}
         for site in self._table.of_stack(stack):
-            if not _has_visitors(site) or not _is_judged(site) or site.has_active_update:
+            if not _has_visitors(site) or not site.spec.update.judges_requests or site.has_active_update:
                 continue
             if site.departure is not None:
                 continue  # It belongs to the previous release, and may have lost what it needs.
@@ -162,15 +163,11 @@ def _is_judged_as_heir(service: Service) -> bool:
     """Check whether a service is judged by comparing it with the leaving service that it replaces. If its own previous
     version was running, it is judged by its update instead, and can be rolled back."""
     has_way_back = service.update is not None and service.update.previous_ran
-    return not has_way_back and _is_judged(service)
+    return not has_way_back and service.is_checked
 
 
 def _has_visitors(service: Service) -> bool:
     return bool(service.spec.ports or service.spec.domains)
-
-
-def _is_judged(service: Service) -> bool:
-    return service.spec.update.judges_requests
 
 
 def _awaits_canary(source: Source, service: Service) -> bool:

@@ -15,7 +15,7 @@ from ..kinds import problem
 LONG_RUN_MS = 60_000
 """After this time, the status says how to end a job that holds up a release."""
 _WORDS: dict[HaltKind, tuple[str, str, str]] = {
-    "failed": ("has failed", "Fix it and deploy again, or roll back.", "raftyard logs {}"),
+    "failed": ("has failed", "Fix it and deploy again.", "raftyard logs {}"),
     "paused": ("has a paused update", "Resume it, or roll back.", "raftyard service resume {}"),
     "rolled-back": ("was rolled back", "The next deployment tries again.", "raftyard up"),
     "stopped": ("is stopped", "Start it, or deploy again.", "raftyard start {}"),

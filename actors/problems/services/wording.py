@@ -360,7 +360,8 @@ def _broken_check(service: ServiceFacts) -> Found:
 def _rolled_back(service: ServiceFacts) -> Found:
     if service.update != "rollback_completed" or not service.update_message or service.is_superseded:
         return None
-    reason = _explain_failure(service, f"{_describe_versions(service)} Migrations are not undone.")
+    migrations = " Migrations are not undone." if service.has_job_in_stack else ""
+    reason = _explain_failure(service, _describe_versions(service) + migrations)
     has_ended = isinstance(decode_failure(service.update_message), ReplicasFailed)
     failure = _summarize_failure(service)
     if has_ended and service.overlaps_by_default and service.exit is not None and is_locked_out(service.exit.reason):

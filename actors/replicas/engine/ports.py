@@ -18,6 +18,7 @@ from ..listing import Listing
 from ..replica_table import ReplicaTable
 from .compose_habits import ComposeHabits
 from .listening import ListeningReplicas
+from .site_pages import describe_sites
 
 KNOWN_S = 5.0
 """After a start, how long published ports wait for the assignments of the other nodes, once the first node has reported
@@ -85,10 +86,17 @@ class EnginePorts:
         is_complete = bool(self._table.here) and not unknown
         assigned = self._table.newest_assignments().values()
         withheld = tuple([(node.cluster, *port) for node in assigned for port in node.withheld_ports])
-        ref = self._serving.next_message_number(ports, ranks, is_complete, withheld)
+        sites = describe_sites(self._table, servers)
+        ref = self._serving.next_message_number(ports, ranks, is_complete, withheld, sites)
         if ref is not None:
             message = ServePorts(
-                reply_to=context.name, ref=ref, ports=ports, is_complete=is_complete, ranks=ranks, withheld=withheld
+                reply_to=context.name,
+                ref=ref,
+                ports=ports,
+                is_complete=is_complete,
+                ranks=ranks,
+                withheld=withheld,
+                sites=sites,
             )
             context.send(PORT_PUBLISHER, message)
 
@@ -126,6 +134,9 @@ class EnginePorts:
         self.paths = message.clients.replicas
         self.broken = message.clients.broken
         self._table.visits = message.clients.visits
+        for id, gate in message.gates.items():
+            if (replica := self._table.running.get(id)) and replica.key in self._table.wanted:
+                self._table.tracked[replica.key].gate = gate
         self.listening.doubt(message.clients.refusing)
         self._refresh()
 

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from ...ingress.ports.replica_request import get_from_replica
 from ...runtimes.interface import ObservedReplica
 from ...state.specs.containers import Healthcheck
 
@@ -93,23 +94,12 @@ def _ask_as_visitor(address: tuple[str, int], path: str, hosts: Sequence[str], e
 
 
 def _get(address: tuple[str, int], path: str, host: str, timeout_s: float) -> _Answer:
-    """Send one request. With a `host`, it has the headers that HAProxy adds for a visitor with HTTPS."""
-    headers = {"User-Agent": "raftyard-healthcheck", "Connection": "close"}
-    if host:
-        headers |= {"Host": host, "X-Forwarded-Host": host, "X-Forwarded-Proto": "https"}
-    connection = http.client.HTTPConnection(*address, timeout=timeout_s)
-    end_s = time.monotonic() + timeout_s
-    try:
-        connection.request("GET", path, headers=headers)
-        response = connection.getresponse()
+    headers = {"User-Agent": "raftyard-healthcheck"}
+    with get_from_replica(address, path, domain=host, headers=headers, timeout_s=timeout_s) as response:
         if 200 <= response.status < 400:
             is_sent_to_https = response.status >= 300 and response.getheader("Location") == f"https://{host}{path}"
             return _Answer(response.status, "", is_sent_to_https)
-        if connection.sock is not None:
-            connection.sock.settimeout(max(end_s - time.monotonic(), 0.01))
         body = response.read(_BODY_SHOWN).decode(errors="replace").strip()
-        asked = f"{path} for {host}" if host and response.status < 500 else path
-        problem = f"GET {asked} answered {response.status} {response.reason}" + (f": {body}" if body else "")
-        return _Answer(response.status, problem, is_sent_to_https=False)
-    finally:
-        connection.close()
+    asked = f"{path} for {host}" if host and response.status < 500 else path
+    problem = f"GET {asked} answered {response.status} {response.reason}" + (f": {body}" if body else "")
+    return _Answer(response.status, problem, is_sent_to_https=False)

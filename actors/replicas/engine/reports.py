@@ -12,6 +12,7 @@ from ...causes.kinds import (
     StartOverdue,
     WaitsForDisk,
     WaitsForImage,
+    WaitsForPage,
     WaitsForPort,
     WaitsForPredecessor,
 )
@@ -31,6 +32,7 @@ from .compose_habits import ComposeHabits
 from .health import HealthChecks
 from .outage import Outage
 from .predecessors import Predecessors
+from .site_pages import find_closed_gate
 from .start_evidence import StartEvidence
 
 
@@ -138,6 +140,8 @@ class AgentReports:
             yield _notice(task, StartOverdue(tracked.overdue))
         elif current.state == "running" and tracked.late_port:
             yield _notice(task, WaitsForPort(tracked.late_port))
+        elif current.state == "running" and (gate := find_closed_gate(self._table, current)) and gate.answers:
+            yield _notice(task, WaitsForPage(gate.answers))
         # No other notice may hide this one, because versions wait for it to end.
         if current is not None and current.state == "running" and (defect := self._checks.defect(current.id)):
             yield _notice(task, BrokenCheck(Quote(defect)), self._checks.retry_s(current.id))

@@ -2,6 +2,7 @@
 
 For a site, that is the port of its domain. For a database or backend, any port will do that others can reach:
 the images of databases import their dumps with a temporary server that has none, but can pass a health check.
+That server has a Unix socket, so only a backend can listen on a socket in a volume instead.
 """
 
 from __future__ import annotations
@@ -105,7 +106,10 @@ class StartEvidence:
         self._calls.run(Runtime.check_ports, seen, (), 0, lane="ports", then=done)
 
     def _note_check(self, seen: ObservedReplica, start: _Start, check: PortCheck, age_s: float) -> None:
-        if _has_started(self._table.wanted[seen.key], start, check, age_s):
+        wanted = self._table.wanted[seen.key]
+        if check.has_shared_socket and wanted.backend_port and not (wanted.is_first_start or wanted.database_port):
+            check = msgspec.structs.replace(check, has_any_port=True)
+        if _has_started(wanted, start, check, age_s):
             tracked = self._table.tracked[seen.key]
             tracked.has_listened = True
             tracked.has_any_port = bool(check.has_any_port)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
 from ..interface import ObservedReplica, PortCheck
-from ..listening import check_container, has_outside_port, has_reachable_socket, sockets_of
+from ..listening import check_container, has_outside_port, has_reachable_socket, has_socket_in, sockets_of
 from .client.api import EngineApi, refusing
 
 
@@ -21,7 +22,10 @@ def check_ports(api: EngineApi, seen: ObservedReplica, ports: tuple[int, ...], d
     if not ports:
         # gVisor has a network stack of its own.
         is_visible = is_here and "runsc" not in (details["HostConfig"].get("Runtime") or "")
-        return PortCheck(has_any_port=has_outside_port(sockets) if is_visible else None)
+        if not is_visible:
+            return PortCheck(has_any_port=None)
+        has_port = has_outside_port(sockets)
+        return PortCheck(has_any_port=has_port, has_shared_socket=not has_port and _has_shared_socket(process, details))
     is_own_network = details["HostConfig"].get("NetworkMode") != "host"
     found = check_container(seen, ports, sockets, is_own_network=is_own_network)
     # If the engine publishes ports, no others can be reached.
@@ -46,11 +50,19 @@ def find_listening(api: EngineApi, ids: tuple[str, ...]) -> dict[str, bool]:
         process, network = Path(f"/proc/{details['State']['Pid']}"), details["HostConfig"].get("NetworkMode") or ""
         if api.is_remote or not _belongs_to(process, id) or details["HostConfig"].get("Runtime") == "runsc":
             continue  # Its sockets are on another machine, or in the network stack of gVisor.
-        is_listening = has_reachable_socket(process)
+        is_listening = has_reachable_socket(process) or _has_shared_socket(process, details)
         # In the network of its host or of another container, an open port may belong to others.
         if not is_listening or not network.startswith(("host", "container:")):
             found[id] = is_listening
     return found
+
+
+def _has_shared_socket(process: Path, details: dict[str, Any]) -> bool:
+    """Check whether a container listens on a Unix socket in a volume or a mounted directory."""
+    if (details["HostConfig"].get("NetworkMode") or "").startswith(("host", "container:")):
+        return False  # The sockets of that network may belong to others.
+    mounts = details.get("Mounts") or ()
+    return has_socket_in(process, [mount["Destination"] for mount in mounts if mount["Type"] in ("volume", "bind")])
 
 
 def _belongs_to(process: Path, id: str) -> bool:

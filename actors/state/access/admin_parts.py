@@ -229,7 +229,7 @@ FREE = frozenset(
     {
         *("mode", "replicas", "max_concurrent", "time_limit_s", "description", "labels", "restart", "simulate"),
         *("update", "rollback", "force_update", "autoscale", "schedule", "time_zone", "overlap", "window_s"),
-        *("replace_after_s", "restarts_with", "standbys", "copies", "direct_ports", "reruns"),
+        *("replace_after_s", "restarts_with", "standbys", "copies", "direct_ports", "reruns", "check_pages"),
         *("image", "command", "entrypoint", "env", "user", "working_dir", "hostname"),
         *("reservations", "limits", "ulimits", "shm_size_mib", "pull_policy", "runtime"),
         *("secrets", "configs", "extra_hosts", "dns", "healthcheck", "stop_signal", "stop_grace_period_s"),

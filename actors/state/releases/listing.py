@@ -21,8 +21,12 @@ has run. Otherwise, `list_untested` names the services that have not."""
 def state_release_outcome(timeline: Timeline, release: Release, now_ms: int) -> ListedOutcome:
     """Return the outcome of a release, and qualify a success that lacks evidence."""
     outcome = timeline.judge_release(release)
+    if outcome != "crashing" and any(obstacle.failure for obstacle in release.obstacles.values()):
+        return "failed"
     if outcome != "worked":
         return outcome
+    if release.obstacles:
+        return "in-progress" if release.number == timeline.releases[-1].number else "overtaken"
     changed = timeline.changed_versions(release).items()
     outcomes = [state_version_outcome(timeline, name, version, now_ms) for name, version in changed]
     return min(outcomes, key=_WORST_FIRST.index, default="worked")

@@ -93,6 +93,8 @@ def _why_never(name: str, condition: str, tables: ClusterTables) -> str:
         return ""
     told = f"{other.name} has given up {given_up} of {other.replicas} replicas"
     # The results of service calls record these words.
+    if tables.rules >= Rules.ADVICE_KEEPS_DEPENDENCIES:
+        return f" ({told}: fix it and deploy it again)"
     is_older = tables.rules < Rules.RETRIES_ARE_ADVISED
     advice = "fix it and change its force_update to start it again" if is_older else "fix it and deploy it again"
     if other.spec.pre_start_of and tables.rules >= Rules.RUNNING_JOBS_FINISH:

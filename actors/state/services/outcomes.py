@@ -1,8 +1,9 @@
 """Records whether the current version of a service works.
 
 A version has worked once its update is complete, a job once it has completed, and a new service once it runs. A site
-also has to have listened (`evidence.py`), and must not serve nobody (`serves_nobody.py`). Later trouble does not count
-against it, unless its replicas have kept crashing since its start.
+also has to have listened (`evidence.py`), and must not serve nobody (`serves_nobody.py`). Nor may the verdict on its
+release have found an obstacle (`releases/verdicts.py`). Later trouble does not count against it, unless its replicas
+have kept crashing since its start.
 
 A version that has nothing to run holds nothing up, and a rollback can return to it. It is judged once it runs.
 """
@@ -20,10 +21,10 @@ from ..tables import exit_history, restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.releases import subject_of
 from ..tables.services import Service, has_finished
-from ..values.releases import Progress, Runs, Version
+from ..values.releases import Progress, ReleaseObstacle, Runs, Version
 from ..values.task_states import TaskState
 from . import served
-from .serves_nobody import Stage, read_stage
+from .serves_nobody import read_stage
 from .starts import evidence
 
 CRASHES = 3
@@ -40,14 +41,28 @@ def observe_version(tables: ClusterTables, service: Service, version: Version) -
     if tables.rules < Rules.SUCCESS_NEEDS_EVIDENCE:
         return replace(version, progress=_advance_progress(tables, service, version), runs=runs)
     observed = _observe_evidence(tables, service, version)
-    if stage := read_stage(service):
-        observed = _without_success(version, observed, stage)
+    stage, obstacle = read_stage(service), _find_obstacle(tables, service, version)
+    if stage or obstacle:
+        has_failed = stage == "confirmed" or bool(obstacle and obstacle.failure)
+        observed = _without_success(version, observed, has_failed=has_failed)
     return replace(observed, runs=runs)
 
 
-def _without_success(before: Version, observed: Version, stage: Stage) -> Version:
-    """Keep a version that serves nobody from counting as worked."""
-    if stage == "confirmed":
+def _find_obstacle(tables: ClusterTables, service: Service, version: Version) -> ReleaseObstacle | None:
+    """Return what the verdict on the newest release holds against a version that had to work in it."""
+    name = service.name
+    history = tables.releases.of_stack(service.stack) if service.stack else None
+    if history is None or not history.releases or name not in history.releases[-1].obstacles:
+        return None
+    release = history.releases[-1]
+    if release.services.get(name) != version.id or release.obstacles[name].spares_version:
+        return None
+    return release.obstacles[name] if name in release.changes or name in release.retried else None
+
+
+def _without_success(before: Version, observed: Version, *, has_failed: bool) -> Version:
+    """Keep a version that serves nobody, or has an obstacle, from counting as worked."""
+    if has_failed:
         return replace(observed, progress="failed", trial="")
     if observed.progress != "worked":
         return observed

@@ -7,8 +7,6 @@ leader's host finds it out (`frontdoor/services/release_checks.py`), and deletes
     suspected   the first responses are errors         in progress      waits
     confirmed   that has lasted                        failed           fails
     retried     the service is deployed or restarted   not worked yet   waits
-
-If the record is only a warning, a deployment neither waits nor fails.
 """
 
 from __future__ import annotations
@@ -27,7 +25,7 @@ Stage = Literal["", "suspected", "confirmed", "retried"]
 def read_stage(service: Service) -> Stage:
     """Return the stage of a service's record, or an empty string if it has none, or nothing to judge."""
     record, spec = service.serves_nobody, service.spec
-    if record is None or not (service.replicas and spec.ports) or not spec.update.judges_requests:
+    if record is None or not (service.replicas and spec.ports) or not service.is_checked:
         return ""
     if record.template != service.template:
         return "retried"

@@ -27,7 +27,7 @@ PUBLIC = frozenset(
         *("network_mode", "extra_hosts", "dns", "expose", "pid", "ipc", "stop_signal"),
         *("cap_add", "cap_drop", "devices", "group_add", "security_opt"),
         *("reservations.gpu_models", "restart.condition", "autoscale.metric", "logging.driver"),
-        *("secrets.target", "configs.target"),
+        *("secrets.target", "configs.target", "check_pages.domain"),
         *_list_paths("update", "order failure_action"),
         *_list_paths("rollback", "order failure_action"),
         *_list_paths("ports", "protocol mode host_ip"),

@@ -110,6 +110,18 @@ class BackupWait(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     backups: tuple[ReleaseBackup, ...] = ()
 
 
+class ReleaseObstacle(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
+    """A problem of a service that keeps a release from succeeding (`state/releases/verdicts.py`)."""
+
+    kind: str
+    failure: str = ""
+    """Its sentence, once it has failed the release."""
+    spares_version: bool = False
+    """Whether it is no fault of the service's version, so that a rollback can return to that version."""
+    index: int = 0
+    """The log entry that has recorded it."""
+
+
 class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The state of a stack after a user's change. `Timeline.judge_release` derives its outcome from `failures`, and
     from the versions of the services in `changes` and `retried`."""
@@ -143,6 +155,8 @@ class Release(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The services that it has deployed unchanged, and whose versions had not worked yet."""
     failures: tuple[str, ...] = ()
     """The services that were failing in it when a newer release arrived. No retry clears them any more."""
+    obstacles: dict[str, ReleaseObstacle] = {}
+    """By service."""
 
 
 class SavedReleases(msgspec.Struct, frozen=True, kw_only=True, array_like=True):

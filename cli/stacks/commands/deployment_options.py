@@ -32,6 +32,9 @@ _DEPLOYMENT_OPTIONS = (
         help="Image for --import-data; it needs tar.",
     ),
     click.option("--no-backup", "skips_backup", is_flag=True, help="Do not back up volumes before the release."),
+    click.option(
+        "--no-check", "skips_checks", is_flag=True, help="Do not check responses in this release. Crashes still count."
+    ),
     click.option("-y", "--yes", "is_agreed", is_flag=True, help="Answer yes to all questions."),
 )
 

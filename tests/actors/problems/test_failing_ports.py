@@ -4,7 +4,8 @@ from collections import Counter
 
 import pytest
 
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.proxy_interface import PublishedPort
 from raftyard.actors.ingress.ports.request_samples import RequestSamples
 from raftyard.actors.state.specs.service import HostPort
 

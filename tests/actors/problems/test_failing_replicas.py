@@ -6,7 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.proxy_interface import PublishedPort
 from raftyard.actors.ingress.ports.request_samples import RequestSamples
 from raftyard.actors.problems.clients import client_problems
 from raftyard.actors.replicas.engine.answers import paths_view

@@ -13,7 +13,7 @@ import pytest
 from replica import WITHIN_S, published
 from yard_process import free_base
 
-from raftyard.actors.ingress.ports.proxy_interface import Backend
+from raftyard.actors.ingress.ports.backend import Backend
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.actors.messages import Gate
 from raftyard.actors.programs.proxy import next_replica

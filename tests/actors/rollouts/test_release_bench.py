@@ -3,7 +3,7 @@
 import pytest
 from release_bench.played_release import PlayedRelease
 from release_bench.scores import count_mistakes
-from release_bench.situations import UNVISITED, VISITED, Situation
+from release_bench.situations import AT_THE_GATE, BEHIND_NGINX, ERRORS, UNVISITED, VISITED, Situation
 
 PROVIDER_FAILS = "the same, stop-first"
 """A payment provider fails just when the old version has stopped. Nothing tells that from a broken checkout."""
@@ -29,10 +29,26 @@ def test_at_most_20_of_265_broken_releases_pass(asks_page):
     check_visited(range(5), 20, asks_page=asks_page)
 
 
+def list_mistakes(situations):
+    mistakes = count_mistakes(situations, range(1), asks_page=True)
+    return {kind: set(names) for kind, names in mistakes.items() if names}
+
+
 @pytest.mark.slow
-def test_the_front_page_reveals_broken_releases_and_only_fails_long_warm_ups():
-    mistakes = count_mistakes(UNVISITED, range(2), asks_page=True)
-    assert {kind: set(names) for kind, names in mistakes.items() if names} == {"false failure": {"503 for 35 s"}}
+def test_the_front_page_reveals_broken_releases_and_only_fails_deliberate_changes():
+    assert list_mistakes(UNVISITED + BEHIND_NGINX) == {"false failure": {"loses its front page"}}
+
+
+@pytest.mark.slow
+def test_the_gate_waits_for_slow_starts_and_passes_maintenance():
+    mistakes = list_mistakes(AT_THE_GATE)
+    assert mistakes.pop("false success") <= {"migration breaks both, unvisited", "flaky, then all errors, unvisited"}
+    assert mistakes == {"false failure": {"front page now takes 12 s, unvisited"}}
+
+
+def test_no_visitor_reaches_a_version_whose_front_page_fails():
+    release = PlayedRelease(Situation("broken", "bad", rate=1, new=(ERRORS,)), 1, asks_page=True)
+    assert (release.play(), release.failed_requests) == ("failed", 0)
 
 
 def test_a_good_release_costs_one_request_and_no_time():

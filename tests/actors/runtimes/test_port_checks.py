@@ -10,6 +10,7 @@ from raftyard.actors.runtimes.listening import (
     check_container,
     check_process,
     has_reachable_socket,
+    has_socket_in,
     sockets_of,
 )
 
@@ -61,3 +62,21 @@ def test_only_servers_that_others_can_reach_count_as_listening(tmp_path, table, 
     (tmp_path / "net").mkdir()
     (tmp_path / "net" / table).write_text(f"sl local_address rem_address st\n{row}\n")
     assert has_reachable_socket(tmp_path) == is_reachable
+
+
+@pytest.mark.parametrize(
+    ("flags", "path", "is_shared"),
+    [
+        ("00010000", "/run/php/fpm.sock", True),
+        ("00010000", "/var/run/php/my socket", True),
+        ("00010000", "/run/php-private/fpm.sock", False),
+        ("00010000", "@/run/php/abstract", False),
+        ("00000000", "/run/php/fpm.sock", False),
+        ("00010000", "", False),
+    ],
+)
+def test_a_unix_socket_counts_if_it_listens_in_a_mounted_folder(tmp_path, flags, path, is_shared):
+    (tmp_path / "net").mkdir()
+    heading = "Num RefCount Protocol Flags Type St Inode Path"
+    (tmp_path / "net" / "unix").write_text(f"{heading}\n00000000: 00000002 00000000 {flags} 0001 01 4711 {path}\n")
+    assert has_socket_in(tmp_path, ["/data", "/run/php"]) == is_shared

@@ -54,8 +54,8 @@ class ReleasedShop:
         self._requests = {host.id: OpenRequests() for host in self.hosts}
         self._first_visit_s: dict[tuple[str, int], float] = {}
         """By the host and port of each replica."""
-        self.page_statuses: dict[int, int] = {}
-        """By release: what its front page answers, unless its flaw decides that."""
+        self.page_statuses: dict[int | tuple[int, str], int] = {}
+        """By release, or by release and path: what its pages answer. By default, its flaw decides that."""
         self.slow_pages: list[Future[int | None]] | None = None
         """If this is a list, it collects the responses for front pages, which the test has to give."""
         self.page_requests: list[int] = []
@@ -82,9 +82,9 @@ class ReleasedShop:
             "worker": service("worker"),
         }
 
-    def deploy(self, services: dict[str, Any], *, pull: bool = False) -> dict[str, Any]:
+    def deploy(self, services: dict[str, Any], **options: bool) -> dict[str, Any]:
         document = {"services": services, "x-raftyard": {"like_compose": True}}
-        return self.sim.ask(ChangeStack(stack="shop", body=document, pull=pull), "deploy")
+        return self.sim.ask(ChangeStack(stack="shop", body=document, **options), "deploy")
 
     def release(self, release: int, flaw: str = "") -> dict[str, Any]:
         """Deploy a release, and return the final verdict."""
@@ -109,7 +109,7 @@ class ReleasedShop:
             question = DescribeRollout(services=versions_in([changed]), max_monitor_s=max_monitor_s)
             return self.sim.ask(question, "the verdict")
 
-        self.verdicts = [*poll_rollout(ask, lambda: self.sim.now, lambda _: self.wait(2 * STEP_S), 120)]
+        self.verdicts = [*poll_rollout(ask, lambda: self.sim.now, lambda _: self.wait(2 * STEP_S), 150)]
         assert self.verdicts[-1]["is_final"], self.verdicts[-1]
         return self.verdicts[-1]
 
@@ -154,8 +154,8 @@ class ReleasedShop:
         addresses = [(replica.address, port) for replica in running for _, port in replica.ports]
         return {key: self._requests[host.id].take_counts(self.sim.now, addresses) for key in _of_web(host.proxy.served)}
 
-    def _request_page(self, host: Any, backend: Any, _: Any) -> Future[int | None]:
-        ids = [replica.id for replica in host.engine.seen() if backend.port in dict(replica.ports).values()]
+    def _request_page(self, host: Any, page: Any) -> Future[int | None]:
+        ids = [replica.id for replica in host.engine.seen() if page.backend.port in dict(replica.ports).values()]
         releases = [
             release for there, replica, _, release in self._list_replicas() if there is host and replica.id in ids
         ]
@@ -165,7 +165,8 @@ class ReleasedShop:
             return status
         for release in releases[:1]:
             self.page_requests.append(release)
-            status.set_result(self.page_statuses.get(release, 500 if self.flaws.get(release) == "errors" else 200))
+            usual = self.page_statuses.get(release, {"errors": 500, "hangs": 0}.get(self.flaws.get(release, ""), 200))
+            status.set_result(self.page_statuses.get((release, page.path), usual))
         if not releases:
             status.set_result(None)
         return status

@@ -8,7 +8,7 @@ from threading import Thread
 
 from replica import WITHIN_S
 
-from raftyard.actors.ingress.ports.proxy_interface import Backend
+from raftyard.actors.ingress.ports.backend import Backend
 from raftyard.actors.programs.proxy.agreed import DOMAIN_SOURCE
 
 

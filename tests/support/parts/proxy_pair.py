@@ -8,7 +8,8 @@ import msgspec
 from replica import WITHIN_S, Replica, published
 from yard_process import free_base
 
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.proxy_interface import PublishedPort
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.actors.messages import Gate
 

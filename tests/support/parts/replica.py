@@ -6,7 +6,8 @@ import select
 import socket
 from threading import Thread
 
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.proxy_interface import PublishedPort
 from raftyard.actors.state.specs.service import HostPort
 
 WITHIN_S = 10.0

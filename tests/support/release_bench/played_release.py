@@ -8,15 +8,18 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from random import Random
 
-from raftyard.actors.ingress.ports.front_pages import FrontPages
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.page_gates import PageGates
 from raftyard.actors.ingress.ports.page_request import TIMEOUT_S
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort, port_key
+from raftyard.actors.ingress.ports.page_visits import PageVisits
+from raftyard.actors.ingress.ports.proxy_interface import PublishedPort, port_key
 from raftyard.actors.ingress.ports.request_samples import RequestSamples
+from raftyard.actors.ingress.ports.site_replicas import ReplicaPage, SiteReplica, SiteReplicas
 from raftyard.actors.programs.proxy.agreed import OVERDUE_S, SLOW_S
 from raftyard.actors.programs.proxy.traffic import Traffic, hash_path
-from raftyard.actors.rollouts.front_pages import find_failing
 from raftyard.actors.rollouts.judgements import Judgement
-from raftyard.actors.rollouts.trials import Responses, Trial, judge_behind_site, judge_trial
+from raftyard.actors.rollouts.pages import update_baseline
+from raftyard.actors.rollouts.trials import Responses, Trial, judge_behind_site, judge_trial, needs_new_answers
 from raftyard.actors.state.specs.service import Domain, HostPort
 
 from .situations import ASSETS, SITES, Situation, Visit, spell
@@ -25,6 +28,14 @@ MONITOR_S, STARTS_S, RUNS_S, STEP_S, MAX_RELEASE_S = 5.0, 2.0, 1.5, 0.5, 300.0
 OLD, NEW = 1, 2
 BACKENDS = {version: Backend(host="10.0.0.1", port=version) for version in (OLD, NEW)}
 PORT = HostPort(published=80, target=80)
+REPLICAS = {
+    version: SiteReplica(
+        id=str(version),
+        version=("0", 0, version),
+        pages=(ReplicaPage(backend=backend, route=Domain(name="shop.test"), path="/"),),
+    )
+    for version, backend in BACKENDS.items()
+}
 
 
 @dataclass
@@ -45,13 +56,19 @@ class PlayedRelease:
         self.situation = situation
         self._chance, self._page_chance = Random(seed), Random(seed + 1)
         self._is_behind = situation.mode == "behind"
-        self._asks_page = asks_page and not self._is_behind
+        self._asks_page = asks_page
+        self._is_gated = asks_page and situation.mode in ("canary", "replicas")
         self.now_s = -min(600.0, max(125.0 if situation.rate < 10 else 50.0, 100 / (situation.rate or 1)))
         self._new_from_s = situation.listens_s if self._is_behind else STARTS_S
         self._old_until_s = {"stop-first": 1.0, "behind": 0.5}.get(situation.mode, math.inf)
         if situation.is_worker:
             self._new_from_s = self._old_until_s
-        self._traffic, self._samples, self._pages = Traffic(), RequestSamples(), FrontPages(self)
+        self._listens_s = self._new_from_s
+        if self._is_gated:
+            self._new_from_s = math.inf
+        self._traffic, self._samples = Traffic(), RequestSamples()
+        self._pages, self._gates = PageVisits(self.request_page), PageGates(self.request_page)
+        self._pages_before = []
         self._serving: list[int] = []
         self._open: list[_OpenRequest] = []
         self._open_pages: list[tuple[float, int, Future[int | None]]] = []
@@ -59,6 +76,8 @@ class PlayedRelease:
         self._is_page_judged = False
         self.page_requests = 0
         """How often the new version was asked for its front page."""
+        self.failed_requests = 0
+        """How many requests of visitors have failed because of the new version."""
         streams = [(rate, kind) for kind, rate in (("page", situation.rate), *situation.more) if rate]
         self._due = sorted([(self.now_s + self._chance.expovariate(rate), rate, kind) for rate, kind in streams])
         while self.now_s < 0:
@@ -66,7 +85,11 @@ class PlayedRelease:
 
     def play(self) -> str:
         """Deploy, and return the last judgement. Further replicas are monitored again, as a canary is."""
-        ends_s = (RUNS_S if self._is_behind else STARTS_S) + MONITOR_S
+        self._pages_before = self._collect_responses(OLD).pages
+        self._pages.send_due_requests(self.now_s, [("0", 0)] if self._is_behind else [])
+        if self._is_gated and not self._pass_gate():
+            return "failed"
+        ends_s = (RUNS_S if self._is_behind else self._new_from_s) + MONITOR_S
         has_further_replicas = self.situation.mode == "replicas"
         while self.now_s < MAX_RELEASE_S:
             self._step(STEP_S)
@@ -82,6 +105,20 @@ class PlayedRelease:
             ends_s = self._old_until_s + MONITOR_S
         return "in-doubt"
 
+    def _pass_gate(self) -> bool:
+        while self.now_s < self._listens_s:
+            self._step(STEP_S)
+        self._gates.set_replicas(SiteReplicas(serving=(REPLICAS[OLD],), gated=(REPLICAS[NEW],)), self.now_s)
+        while True:
+            for _ in range(3):  # Ask the new replica, ask the old one, and compare.
+                self._gates.advance(self.now_s)
+                self._answer_pages()
+            [gate] = self._gates.describe_gates().values()
+            if gate.is_open or gate.failed_after_s:
+                self._new_from_s = self.now_s
+                return gate.is_open
+            self._step(STEP_S)
+
     def _judge(self) -> Judgement:
         situation, now_s = self.situation, self.now_s
         ready_s = max(0.0, now_s - situation.database_s) if situation.database_s else math.inf
@@ -90,17 +127,23 @@ class PlayedRelease:
         if self._is_behind:
             trial["site"] = {"name": "nginx", "running_s": max(0.0, now_s - RUNS_S), "has_docker_networks": False}
             trial["has_listened"] = not situation.is_worker
-            listening_s = 0.0 if situation.is_worker else max(0.0, now_s - situation.listens_s)
-            return judge_behind_site(
-                trial, old.samples, began_s=now_s, listening_s=listening_s, follows_failure=situation.follows_failure
+            self._pages_before = update_baseline(self._pages_before, old.pages, began_s=now_s)
+            judgement = judge_behind_site(
+                trial,
+                old,
+                self._pages_before,
+                began_s=now_s,
+                listening_s=0.0 if situation.is_worker else max(0.0, now_s - situation.listens_s),
+                follows_failure=situation.follows_failure,
             )
-        judgement = judge_trial(trial, old, new, began_s=now_s)
-        self._is_page_judged = judgement.state in ("suspected", "in-doubt") and find_failing(new.pages) is not None
+        else:
+            judgement = judge_trial(trial, old, new, began_s=now_s)
+        self._is_page_judged = needs_new_answers(trial, judgement, old.pages if self._is_behind else new.pages)
         return judgement
 
     def _collect_responses(self, version: int) -> Responses:
-        page = self._pages.describe_page(("0", 0, version), self.now_s)
-        return Responses(self._samples.list_samples("0", (0, version), self.now_s), [page] if page else [])
+        samples = self._samples.list_samples("0", (0, version), self.now_s)
+        return Responses(samples, self._pages.describe_pages(("0", 0, version), self.now_s))
 
     def _step(self, seconds: float) -> None:
         self.now_s += seconds
@@ -114,6 +157,10 @@ class PlayedRelease:
         self._count_requests()
         self._samples.record({port_key(port): self._traffic.take_replica_counts()}, self.now_s)
         self._pages.send_due_requests(self.now_s, [("0", 0)] if self._is_page_judged else [])
+        self._answer_pages()
+        self._pages.list_leaving(self.now_s)
+
+    def _answer_pages(self) -> None:
         for end_s, status, response in self._open_pages:
             if end_s <= self.now_s + 0.1 and not response.done():
                 response.set_result(status)
@@ -129,17 +176,25 @@ class PlayedRelease:
             port=PORT,
             backends=backends,
             versions=tuple([(BACKENDS[version], 0, version) for version in serving]),
-            front_pages=tuple([(backend, Domain(name="shop.test")) for backend in backends if self._asks_page]),
         )
         if serving != self._serving:
             self._serving = serving
             self._samples.set_replicas([port], self.now_s)
-            self._pages.set_replicas([port], self.now_s)
+            asked = tuple([REPLICAS[version] for version in serving if self._asks_page])
+            sites = SiteReplicas(serving=asked, successors=(("0", 0),))
+            self._pages.set_replicas(sites, self.now_s, self._gates.list_good_statuses())
         return port
 
-    def request_page(self, backend: Backend, _: Domain) -> Future[int | None]:
-        self.page_requests += backend.port == NEW
-        status, takes_s = self._respond("page", "/", self.now_s, backend.port, self._page_chance)
+    def request_page(self, page: ReplicaPage) -> Future[int | None]:
+        version = page.backend.port
+        self.page_requests += version == NEW
+        if self._is_behind and self.now_s >= self._new_from_s:
+            version = NEW
+        status, takes_s = self._respond("page", "/", self.now_s, version, self._page_chance)
+        if self._is_behind and self.situation.has_static_pages:
+            status, takes_s = 200, 0.02
+        elif self._is_behind and self._old_until_s <= self.now_s < self._new_from_s:
+            status, takes_s = 502, 0.02
         response: Future[int | None] = Future()
         self._open_pages.append((self.now_s + min(takes_s, TIMEOUT_S), status if takes_s < TIMEOUT_S else 0, response))
         return response
@@ -182,11 +237,15 @@ class PlayedRelease:
 
     def _respond(self, kind: str, path: str, at_s: float, version: int, chance: Random) -> tuple[int, float]:
         situation = self.situation
-        request = Visit(kind, path, at_s, version == NEW, at_s - self._new_from_s, chance.random())
+        request = Visit(kind, path, at_s, version == NEW, at_s - self._listens_s, chance.random())
         if situation.uses_database and 0.5 <= at_s < situation.database_s and kind in ("page", "pay", "report"):
             return 500, 0.02
-        rules = (*(situation.new if version == NEW else situation.old), *situation.both)
-        return next(filter(None, (rule(request) for rule in rules)), (200, 0.02))
+        own = next(filter(None, (rule(request) for rule in (situation.new if version == NEW else situation.old))), None)
+        if own and version == NEW and chance is self._chance:
+            status, takes_s = own
+            is_bad_page = kind == "page" and (status in (403, 404) or takes_s > TIMEOUT_S)
+            self.failed_requests += is_bad_page or not 0 < status < 500 or takes_s == math.inf
+        return own or next(filter(None, (rule(request) for rule in situation.both)), (200, 0.02))
 
     def _count_requests(self) -> None:
         """Do what the connections of the proxy do."""

@@ -289,3 +289,44 @@ UNVISITED = [
     S("the new backend breaks both", "down", rate=0, database_s=4, both=(answer(since=0.5),)),
 ]
 """Mostly without visitors, so the front page decides. The good ones have been rejected by designs that we tried."""
+
+
+def start_silently(seconds: float) -> Rule:
+    return lambda request: (200, max(0.02, seconds - request.age_s))
+
+
+MAINTENANCE = answer(status=503, since=-30)
+AT_THE_GATE = [
+    S("404 everywhere", "bad", new=(answer(status=404),)),
+    S("403 everywhere, unvisited", "bad", rate=0, new=(answer(status=403),)),
+    S("404 everywhere, stop-first", "bad", mode="stop-first", new=(answer(status=404),)),
+    S("hangs, unvisited", "bad", rate=0, new=(HANGS,)),
+    S("hangs, unvisited, stop-first", "bad", rate=0, mode="stop-first", new=(HANGS,)),
+    S("hangs, stop-first", "bad", mode="stop-first", new=(HANGS,)),
+    S("migration breaks both, unvisited", "bad", rate=0, old=(answer(since=0.2),), new=(ERRORS,)),
+    S("the same, stop-first, unvisited", "bad", rate=0, mode="stop-first", old=(answer(since=0.2),), new=(ERRORS,)),
+    S("flaky, then all errors, unvisited", "bad", rate=0, both=(FLAKY,), new=(ERRORS,)),
+    S("Tomcat starts in 40 s", "good", new=(start_silently(40),)),
+    S("Tomcat starts in 40 s, stop-first", "good", mode="stop-first", new=(start_silently(40),)),
+    S("404 for 40 s while starting", "good", new=(answer(status=404, first_s=40),)),
+    S("502 for 40 s while starting", "good", new=(answer(status=502, first_s=40),)),
+    S("maintenance, unvisited", "good", rate=0, both=(MAINTENANCE,)),
+    S("maintenance, unvisited, stop-first", "good", rate=0, mode="stop-first", both=(MAINTENANCE,)),
+    S("maintenance, with visitors", "good", both=(MAINTENANCE,)),
+    S("maintenance, with visitors, stop-first", "good", mode="stop-first", both=(MAINTENANCE,)),
+    S("front page now takes 12 s, unvisited", "good", rate=0, new=(answer(status=200, takes_s=12),)),
+]
+"""Slow starts, maintenance, and broken versions that have no server errors."""
+
+BEHIND_NGINX = [
+    S("nginx, unvisited", "good", rate=0, mode="behind"),
+    S("nginx, syntax error, unvisited", "bad", rate=0, mode="behind", new=(ERRORS,)),
+    S("nginx, 404 everywhere, unvisited", "bad", rate=0, mode="behind", new=(answer(status=404),)),
+    S("nginx, starts in 40 s, unvisited", "good", rate=0, mode="behind", listens_s=40),
+    S("nginx, Tomcat starts in 40 s, unvisited", "good", rate=0, mode="behind", new=(start_silently(40),)),
+    S("nginx, maintenance, unvisited", "good", rate=0, mode="behind", both=(MAINTENANCE,)),
+    S("nginx, maintenance, with visitors", "good", mode="behind", both=(MAINTENANCE,)),
+    S("nginx, already failing, unvisited", "good", rate=0, mode="behind", both=(answer(since=-30),)),
+    S("nginx, database is away for 40 s, unvisited", "good", rate=0, mode="behind", database_s=40),
+]
+"""Only the backend changes, and the front page of the site in front decides."""

@@ -3,8 +3,8 @@
 - A service with domains has to listen on their ports, in each version.
 - A database has to listen once. Until then, it may be importing a dump, which it would never resume. If it exits, its
   deployment fails, and only a restart policy that the user has written starts it again.
-- Once a database or backend has had an open port, its later versions only count as running when they have one, too. A
-  health check replaces this rule, for programs that switch to a Unix socket.
+- Once a database or backend has had an open port, its later versions only count as running when they have one, too. For
+  a backend, a Unix socket in a volume will do. A health check replaces this rule.
 
 Hosts report this (`replicas/engine/start_evidence.py`). The verdict on a change and the outcome of a release read the
 same record.

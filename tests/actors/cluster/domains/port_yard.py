@@ -7,7 +7,8 @@ from typing import Any
 
 from engine_yard import EngineYard
 
-from raftyard.actors.ingress.ports.proxy_interface import Backend, SimulatedProxy
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
 from raftyard.actors.state.specs.service import HostPort
 
 HTTP: dict[str, Any] = {"ports": [{"published": 8080, "target": 80, "mode": "ingress"}]}

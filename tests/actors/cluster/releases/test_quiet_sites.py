@@ -3,7 +3,7 @@
 import pytest
 from released_shop import released_shop
 
-from raftyard.actors.requests import DescribeRollout
+from raftyard.actors.requests import DescribeRollout, UpdateNodeRequest
 from raftyard.actors.rollouts.waiting import versions_in
 
 pytestmark = pytest.mark.slow
@@ -40,24 +40,28 @@ def test_a_good_release_costs_one_request(shop):
     assert shop.page_requests == [1, 2]
 
 
-@pytest.mark.parametrize(("update", "running"), [({}, {1}), ({"order": "stop-first"}, {2})])
-def test_a_broken_front_page_fails_the_update(shop, update, running):
-    release(shop, 1, **update)
-    verdict = release(shop, 2, 500, **update)
+def test_a_broken_front_page_fails_an_update_that_stops_first(shop):
+    release(shop, 1, order="stop-first")
+    verdict = release(shop, 2, 500, order="stop-first")
     assert "GET https://shop.localhost/ with status 500 for 25 s, and the old one with 200" in verdict["message"]
-    assert (outcomes(shop), shop.running("web")) == (["worked", "failed"], running)
+    assert "--no-check" in verdict["message"]
+    assert (outcomes(shop), shop.running("web")) == (["worked", "failed"], {2})
+
+
+@pytest.mark.parametrize(("status", "state"), [(503, "succeeded"), (500, "failed")])
+def test_only_maintenance_of_the_old_version_excuses_one_that_stops_first(shop, status, state):
+    """Other errors of the old version may come from the release's migration."""
+    release(shop, 1, order="stop-first")
+    shop.page_statuses[1] = status
+    assert release(shop, 2, status, order="stop-first")["state"] == state
 
 
 def test_the_versions_may_run_on_different_hosts():
-    def on(node, number):
-        services = site(number)
-        services["web"]["deploy"]["placement"] = {"constraints": [f"node.id=={node}"]}
-        return shop.follow(shop.deploy(services))
-
     with released_shop(hosts=3) as shop:
-        shop.page_statuses[2] = 500
-        on("node_1", 1)
-        assert "and the old one with 200" in on("node_2", 2)["message"]
+        release(shop, 1)
+        [(_, replica, _, _)] = shop._list_replicas()
+        shop.sim.ask(UpdateNodeRequest(node=replica.wanted.node, body={"availability": "pause"}), "pause")
+        assert "with status 500 for 25 s, and the old one with 200" in release(shop, 2, 500)["message"]
         assert shop.page_requests.count(1) > 5
 
 
@@ -67,23 +71,21 @@ def test_a_maintenance_page_is_not_requested(shop):
     assert (shop.page_requests, outcomes(shop)) == ([1], ["worked", "worked"])
 
 
-def test_a_site_that_begins_to_refuse_its_domain_gets_one_warning(shop):
-    verdicts = [release(shop, 1), release(shop, 2, 400), release(shop, 3, 400)]
-    assert [verdict["state"] for verdict in verdicts] == 3 * ["succeeded"]
-    assert [warnings(verdict) for verdict in verdicts] == [[], ["domain-refused"], []]
+def test_a_new_site_that_refuses_its_domain_gets_one_warning(shop):
+    verdicts = [release(shop, 1, 400), release(shop, 2, 400)]
+    assert [verdict["state"] for verdict in verdicts] == 2 * ["succeeded"]
+    assert [warnings(verdict) for verdict in verdicts] == [["domain-refused"], []]
 
 
-def test_a_first_release_with_errors_only_warns_and_has_worked_once_it_serves(shop):
+def test_a_first_release_with_errors_fails_but_keeps_running_and_has_worked_once_it_serves(shop):
     """Its user may be about to run the first migration."""
     verdict = release(shop, 1, 500)
-    assert (verdict["state"], warnings(verdict)) == ("succeeded", ["front-page-fails"])
-    assert outcomes(shop) == ["in-progress"]
-    shop.wait(30)
-    assert outcomes(shop) == ["failed"]
+    assert (verdict["state"], outcomes(shop), shop.running("web")) == ("failed", ["failed"], {1})
+    assert "--no-check" in verdict["message"] and "command" not in verdict
     shop.page_statuses[1] = 200
     shop.wait(40)
     assert outcomes(shop) == ["worked"]
-    assert len(shop.page_requests) < 15
+    assert len(shop.page_requests) < 16
 
 
 @pytest.mark.parametrize("number", [1, 2], ids=["repeated", "changed"])
@@ -147,8 +149,8 @@ def test_a_first_deployment_waits_for_the_first_response(shop):
     changed = shop.deploy(site(1))
     shop.wait(8)
     assert shop.sim.ask(DescribeRollout(services=versions_in([changed])), "the verdict")["state"] == "in-progress"
-    shop.slow_pages[0].set_result(500)
-    assert warnings(shop.follow(changed)) == ["front-page-fails"]
+    shop.slow_pages[0].set_result(200)
+    assert shop.follow(changed)["state"] == "succeeded"
 
 
 def test_a_failure_of_one_path_says_where_to_find_it(shop):

@@ -24,7 +24,8 @@ from raftyard.actors.ingress.domains.authority import issue, new_authority
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.haproxy_config import WebAddresses
 from raftyard.actors.ingress.domains.web_server import Route
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PublishedPort
+from raftyard.actors.ingress.ports.backend import Backend
+from raftyard.actors.ingress.ports.proxy_interface import PublishedPort
 from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
 from raftyard.actors.state.specs.service import Domain, HostPort
 

@@ -18,7 +18,7 @@ from waiting import until
 
 from raftyard.actors.ingress.domains.authority import issue, new_authority
 from raftyard.actors.ingress.domains.web_server import Route
-from raftyard.actors.ingress.ports.proxy_interface import Backend
+from raftyard.actors.ingress.ports.backend import Backend
 from raftyard.actors.ingress.requests.reading import read_page
 from raftyard.actors.messages.request_log import ReadRequests
 from raftyard.actors.state.specs.service import Domain

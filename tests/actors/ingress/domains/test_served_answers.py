@@ -19,7 +19,7 @@ from served_shop import GRPC_ROUTE, Shop, needs_haproxy
 
 from raftyard.actors.ingress.domains.haproxy import HAProxy
 from raftyard.actors.ingress.domains.web_server import Route
-from raftyard.actors.ingress.ports.proxy_interface import Backend
+from raftyard.actors.ingress.ports.backend import Backend
 from raftyard.actors.parsing.domain_answers import MAX_HEADER_BYTES, MAX_PAGE_BYTES
 from raftyard.actors.parsing.specs import read_spec
 

@@ -3,8 +3,9 @@
 import msgspec
 from replica import published
 
+from raftyard.actors.ingress.ports.backend import Backend
 from raftyard.actors.ingress.ports.ports_elsewhere import FORGET_S, SILENT_S, PortsElsewhere, offer_of
-from raftyard.actors.ingress.ports.proxy_interface import Backend, PortStatus, ProxyState, PublishedPort
+from raftyard.actors.ingress.ports.proxy_interface import PortStatus, ProxyState, PublishedPort
 from raftyard.actors.messages import Gate, OfferPorts
 from raftyard.actors.units import ns_from_s
 

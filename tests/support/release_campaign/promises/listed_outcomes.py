@@ -12,10 +12,12 @@ from ..roles import CRON, JOBS, STACK, role_of
 from ..world import ShopWorld
 from .promise import PromiseChecker
 
+_AGREEING = {"succeeded": ("worked", "untested"), "failed": ("failed", "crashing"), "in-progress": ("in-progress",)}
+
 
 class OutcomesAreTrue(PromiseChecker):
     """A release has only `worked` if all that it has changed has been ready, or has completed. A failure is final once
-    a newer release exists.
+    a newer release exists. The verdict on a deployment agrees with the outcome of the release that it has made.
 
     Exceptions:
     - Cron services, and the services that the list calls `untested`, need not have run.
@@ -32,6 +34,17 @@ class OutcomesAreTrue(PromiseChecker):
     def note_change(self, change: OperatorChange) -> None:
         if change.ends_cluster:
             self._failed = set()
+
+    def note_verdict(self, change: OperatorChange) -> None:
+        verdict = change.verdict
+        if change.verb != "deploy" or verdict is None or "release" not in verdict:
+            return
+        if any(service.get("cause") in ("overtaken", "removed", "paused") for service in verdict["services"]):
+            return  # The operator has interfered, so the verdict says nothing about the release.
+        number, state = verdict["release"]["number"], verdict["state"]
+        releases = self.world.ask(DescribeReleases(stack=STACK))["results"]
+        outcome = next(release["outcome"] for release in releases if release["number"] == number)
+        self.require(outcome in _AGREEING[state], f"the deployment is {state}, but release {number} is {outcome}")
 
     def note_rest(self) -> None:
         try:
