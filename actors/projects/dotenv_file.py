@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ..parsing.compose.variables import ExpandsTooFar, Replacer, WrongVariable
-from ..storage.text_files import read_text
+from ..storage.text_files import decoded, with_newlines
 from .file import TooLarge, WrongFile
 
 _VARIABLE = re.compile(
@@ -60,14 +60,23 @@ def variables_of(
         if not env_files and not file.is_file():
             continue
         try:
-            for variable in parse_variables(read_text(file), str(file)):
+            for variable in parse_variables(decode_variables(file, file.read_bytes()), str(file)):
                 name, value = variable.name, variable.value
                 from_files[name] = value if variable.is_literal else replacer.replace_variables(value, name)
         except ExpandsTooFar as error:
             raise TooLarge(f"{file}: {error}") from None
-        except (OSError, UnicodeDecodeError, WrongVariable) as error:
+        except (OSError, WrongVariable) as error:
             raise WrongFile(f"{file}: {error}") from None
     return from_files | given
+
+
+def decode_variables(file: Path, content: bytes) -> str:
+    """Decode the content of a `.env` file. Raises WrongFile."""
+    try:
+        return with_newlines(decoded(content))
+    except UnicodeDecodeError as error:
+        line = content.count(b"\n", 0, error.start) + 1
+        raise WrongFile(f"{file}:{line}: this is not UTF-8; save the file as UTF-8") from None
 
 
 def parse_variables(text: str, label: str) -> tuple[Variable, ...]:

@@ -20,6 +20,8 @@ from .binds import listed
 from .file import WrongFile
 
 _INDENT = 2
+_BINARY = "tag:yaml.org,2002:binary"
+"""Compose prints a text that is not UTF-8 as base64 with this tag, but would garble it in a container."""
 _BEFORE_KEY = re.compile(r" *(?:[-?:] )*")
 _BLOCK_HEADER = re.compile(r"\|[1-9]?(?P<chomping>[-+]?)\n")
 _STATED_INDENTATION = re.compile(r" \|[1-9][-+]?\n")
@@ -32,7 +34,7 @@ def parse_config(output: str, label: str) -> Any:
         node = yaml.compose(text, Loader=BASE_LOADER)
     except yaml.YAMLError as error:
         raise WrongFile(f"{label}: the output of Docker Compose cannot be read: {error}") from None
-    return None if node is None else _build_value(node)
+    return None if node is None else _build_value(node, label, ())
 
 
 def without_escapes(output: str) -> str:
@@ -85,11 +87,13 @@ def _state_indentation(text: str) -> Iterator[str]:
             yield line
 
 
-def _build_value(node: yaml.Node) -> Any:
+def _build_value(node: yaml.Node, label: str, path: tuple[str, ...]) -> Any:
     if isinstance(node, yaml.MappingNode):
-        return {key.value: _build_value(value) for key, value in node.value}
+        return {key.value: _build_value(value, label, (*path, key.value)) for key, value in node.value}
     if isinstance(node, yaml.SequenceNode):
-        return [_build_value(item) for item in node.value]
+        return [_build_value(item, label, path) for item in node.value]
+    if node.tag == _BINARY:
+        raise WrongFile(f"{label}: {'.'.join(path)} is not UTF-8; save the file that defines it as UTF-8")
     if isinstance(node, yaml.ScalarNode) and not node.style:
         # Numbers, booleans and null are written as in JSON. Texts that look like them have quotes.
         with suppress(msgspec.DecodeError):

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from ..storage.text_files import decoded, read_text
-from .dotenv_file import parse_variables
+from ..storage.text_files import read_text
+from .dotenv_file import decode_variables, parse_variables
 from .file import WrongFile
 from .home import find_sudo_home, home_variables
 from .server_folder import is_server_folder
@@ -107,9 +107,8 @@ def readable(sources: Sources) -> Iterator[Sources]:
         contents = [file.read_bytes() for file in files]
     except OSError:
         contents = []  # Compose reports missing files.
-    texts = [
-        _without_settings(file, _text(file, content), sources) for file, content in zip(files, contents, strict=False)
-    ]
+    pairs = zip(files, contents, strict=False)
+    texts = [_without_settings(file, decode_variables(file, content), sources) for file, content in pairs]
     if all(text.encode() == content.replace(b"\r\n", b"\n") for text, content in zip(texts, contents, strict=True)):
         yield sources
         return
@@ -120,14 +119,6 @@ def readable(sources: Sources) -> Iterator[Sources]:
         for name, text in zip(names, texts, strict=True):
             name.write_text(text, encoding="utf-8")
         yield sources._replace(env_files=tuple(map(str, names)))
-
-
-def _text(file: Path, content: bytes) -> str:
-    try:
-        return re.sub("\r\n?", "\n", decoded(content))
-    except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
-        raise WrongFile(f"{file}:{line}: this is not UTF-8; save the file as UTF-8") from None
 
 
 def _without_settings(file: Path, text: str, sources: Sources) -> str:

@@ -11,6 +11,7 @@ from raftyard.actors import InvalidRequest
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.compose.writer import compose_file
 from raftyard.actors.projects import loader as compose_loader
+from raftyard.actors.projects.dotenv_file import variables_of
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.lines import located
 from raftyard.actors.projects.loader import Sources, load
@@ -213,6 +214,16 @@ def test_variables_in_another_encoding_are_refused_with_their_line(tmp_path):
     write(tmp_path, "TAG=2\nNAME=b\u00fccher\n", ".env", encoding="latin-1")
     with pytest.raises(WrongFile, match=r"\.env:2: this is not UTF-8; save the file as UTF-8"):
         spec_of(write(tmp_path, "services: {web: {image: 'shop:$TAG'}}"))
+    with pytest.raises(WrongFile, match=r"\.env:2: this is not UTF-8; save the file as UTF-8"):
+        variables_of(tmp_path, ())
+
+
+@pytest.mark.slow
+@pytest.mark.compose
+def test_a_value_of_an_env_file_in_another_encoding_is_refused_with_its_name(tmp_path):
+    write(tmp_path, "NAME=b\u00fccher\n", "web.env", encoding="latin-1")
+    with pytest.raises(WrongFile, match=r"services\.web\.environment\.NAME is not UTF-8; save the file"):
+        spec_of(write(tmp_path, "services: {web: {image: shop, env_file: web.env}}"))
 
 
 @pytest.mark.slow
