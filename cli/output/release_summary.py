@@ -39,7 +39,9 @@ def _describe_change(before: ServiceSummary | None, after: ServiceSummary, field
         return f"scaled to {after['replicas']}"
     if before["version"] != after["version"]:
         is_same = (before["spec"], before.get("pinned_image")) == (after["spec"], after.get("pinned_image"))
-        return "restarted" if is_same else f"updated{_describe_kept_replicas(before, after)}"
+        if not is_same:
+            return f"updated{_describe_kept_replicas(before, after)}"
+        return "ran again" if after["completed"] and not after["running"] else "restarted"
     return "started" if before["running"] + before["completed"] < after["running"] + after["completed"] else ""
 
 

@@ -5,8 +5,8 @@ walked (`digest_selection`), and large files or trees are compared by names, siz
 release must not count there, or an import would run with every `up`:
 
     where                       what counts
-    everywhere                  no hidden files, logs, Compose files or installed packages
-    where a server can write    only code, SQL and tables, the folders of migrations, and what the job's command names
+    everywhere                  no hidden files, logs, Compose files, backups beside them, or installed packages
+    where a server can write    only code and SQL, the folders of migrations, and what the job's command names
 """
 
 from __future__ import annotations
@@ -33,13 +33,16 @@ _PACKAGE_FOLDERS = frozenset(["node_modules", "vendor", "venv", "site-packages",
 """The lock files of a project say when these have changed."""
 _LEFTOVERS = ("~", ".log", ".pid", ".pyc", ".tmp", "nohup.out")
 _PROJECT_FILE = re.compile(r"(docker-)?compose\b.*\.ya?ml|README.*")
+_EDITOR_FILE = re.compile(r"\..*\.sw[a-p]|.*~")
 _INPUT_TYPES = frozenset(
     [
         *("py", "rb", "php", "js", "mjs", "cjs", "jsx", "ts", "tsx", "vue", "go", "rs", "java", "kt", "cs", "ex"),
         *("exs", "pl", "sh", "html", "css", "scss", "md", "po", "prisma", "hcl", "plan", "xml", "yaml", "yml", "toml"),
-        *("sql", "dump", "csv", "tsv"),
+        "sql",
     ]
 )
+_TABLE_TYPES = frozenset(["csv", "tsv", "dump"])
+"""These only count in a folder `data`, because elsewhere they are more likely to be the exports of a server."""
 _PACKAGE_LISTS = (
     *("package.json", "package-lock.json", "yarn.lock", "composer.lock", "Gemfile.lock"),
     *("requirements.txt", "poetry.lock", "uv.lock"),
@@ -92,7 +95,10 @@ def digest_plain_mount(root: Path) -> list[Digest] | None:
         statuses[path] = os.lstat(path)
         if stat.S_ISDIR(statuses[path].st_mode):
             with os.scandir(path) as entries:
-                listings[path] = sorted([entry.name for entry in islice(entries, MAX_INPUTS)])
+                names = [entry.name for entry in islice(entries, MAX_INPUTS)]
+            if len(names) == MAX_INPUTS:
+                return None
+            listings[path] = sorted([name for name in names if not _EDITOR_FILE.fullmatch(name)])
             paths += [os.path.join(path, name) for name in listings[path]]
             if len(paths) > MAX_INPUTS:
                 return None
@@ -152,7 +158,7 @@ def _walk(selection: Selection) -> Iterator[_Listing]:
     is_shared = any(Path(root).is_relative_to(path) for path in selection.shared)
     if not os.path.isdir(root):
         folder, name = os.path.split(root)
-        if os.path.exists(root) and (not is_shared or _select_inputs([name], selection)):
+        if os.path.exists(root) and (not is_shared or _select_inputs(folder, [name], selection)):
             yield _Listing(folder, [(name, os.stat(root))], None)
         return
     pending = [(root, is_shared)]
@@ -192,6 +198,8 @@ def _list_directory(path: str, selection: Selection, *, is_shared: bool) -> tupl
             except FileNotFoundError:
                 continue
         walked = [name for name in folders if name[0] != "." and name not in _PACKAGE_FOLDERS]
+        if _list_names_in(path, selection.ignored):
+            walked = [name for name in walked if name not in ("backup", "backups")]
         is_complete = len(files) == len(names) and walked == folders and not is_shared
         return _Listing(path, files, os.stat(descriptor) if is_complete else None), walked
     finally:
@@ -201,12 +209,13 @@ def _list_directory(path: str, selection: Selection, *, is_shared: bool) -> tupl
 def _select_files(path: str, names: list[str], selection: Selection, *, is_shared: bool) -> list[str]:
     """Select the files of a directory that count, by their names alone, and sort them."""
     if is_shared:
-        names = _select_inputs(names, selection)
+        names = _select_inputs(path, names, selection)
     elif mounted := _list_names_in(path, selection.shared):
-        written = set(mounted).difference(_select_inputs(mounted, selection))
+        written = set(mounted).difference(_select_inputs(path, mounted, selection))
         names = [name for name in names if name not in written]
     if own := _list_names_in(path, selection.ignored):
         names = [name for name in names if name not in own and not _PROJECT_FILE.fullmatch(name)]
+        names = [name for name in names if name in selection.named or not name.startswith("backup")]
     return sorted([name for name in names if name[0] != "." and not name.endswith(_LEFTOVERS)])
 
 
@@ -214,10 +223,11 @@ def _list_names_in(folder: str, paths: Iterable[str]) -> list[str]:
     return [name for parent, _, name in [path.rpartition(os.sep) for path in paths] if parent == folder]
 
 
-def _select_inputs(names: Sequence[str], selection: Selection) -> list[str]:
+def _select_inputs(folder: str, names: Sequence[str], selection: Selection) -> list[str]:
     """Select the files that are likely to come from the user, although a server could write them."""
     named = selection.named.union(_PACKAGE_LISTS)
-    return [name for name in names if name.rpartition(".")[2] in _INPUT_TYPES or name in named]
+    types = _INPUT_TYPES | _TABLE_TYPES if os.path.basename(folder) == "data" else _INPUT_TYPES
+    return [name for name in names if name.rpartition(".")[2] in types or name in named]
 
 
 # -- digests

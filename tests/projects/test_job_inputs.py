@@ -119,6 +119,16 @@ def test_what_changes_without_a_new_release_does_not_count_in_the_root(path):
     assert not is_noticed(lambda: write(path), ROOT)
 
 
+@pytest.mark.parametrize("path", ["backup-monday.sql", "backups/monday.sql"])
+def test_a_backup_in_the_root_does_not_count(path):
+    assert not is_noticed(lambda: write(path), ROOT)
+
+
+@pytest.mark.parametrize("path", ["db/migrations/.1.sql.swp", "db/migrations/1.sql~"])
+def test_the_files_of_an_editor_never_count(path):
+    assert not is_noticed(lambda: write(path))
+
+
 def test_packages_only_count_through_their_lock_file():
     assert not is_noticed(lambda: write("node_modules/pad/index.js"), ".:/app", ".:/app")
     assert is_noticed(lambda: write("package-lock.json"), ".:/app", ".:/app")
@@ -133,6 +143,9 @@ def test_packages_only_count_through_their_lock_file():
         ("storage/migrations/2.sql", True),
         ("prices.txt", True),
         ("report.txt", False),
+        ("public/report.csv", False),
+        ("backup.sql", False),
+        ("db/backup_table.sql", True),
         ("shop.db", False),
         ("state.json", False),
         ("sessions/a1", False),
