@@ -3,6 +3,7 @@
 import pytest
 from released_shop import released_shop
 
+from raftyard.actors.requests import RollBackStack
 from raftyard.actors.runtimes.interface import PortCheck
 
 pytestmark = pytest.mark.slow
@@ -44,6 +45,40 @@ def test_a_backend_that_crashes_late_without_listening_is_rolled_back(shop):
 
 def test_a_backend_gets_as_much_time_as_a_site(shop):
     assert release_silently(shop, 110)["state"] == "succeeded"
+
+
+def test_each_new_replica_has_to_listen_before_the_next_is_replaced(shop):
+    shop.follow(shop.deploy(stack(1, deploy={"replicas": 3})))
+    changed = shop.deploy(stack(2, deploy={"replicas": 3}))
+    shop.wait(3)
+    shop.ports["shop_api"] = SILENT
+    shop.wait(60)
+    assert shop.running("api") == {1, 2}
+    shop.ports.clear()
+    assert shop.follow(changed)["state"] == "succeeded"
+
+
+def test_a_replica_that_does_not_listen_yet_is_avoided(shop):
+    keys = {"deploy": {"update_config": {"order": "start-first"}}}
+    shop.follow(shop.deploy(stack(1, **keys)))
+    shop.ports["shop_api"] = SILENT
+    changed = shop.deploy(stack(2, **keys))
+    shop.wait(10)
+    assert [*shop.hosts[0].engine.routing.health.values()] == [None]
+    shop.ports.clear()
+    shop.follow(changed)
+    assert None not in shop.hosts[0].engine.routing.health.values()
+
+
+def test_a_rollback_starts_a_site_after_the_backend_that_returns_with_it(shop):
+    for release in (1, 2):
+        services = stack(release)
+        services["web"]["image"] = f"nginx:{release}"
+        shop.follow(shop.deploy(services))
+    task = shop.next_task()
+    assert shop.follow(shop.sim.ask(RollBackStack(stack="shop"), "rollback"))["state"] == "succeeded"
+    assert sorted(shop.started_since(task)) == [("api", 1), ("web", 1)]
+    assert "waiting for shop_api to be updated" in shop.verdicts[0]["message"]
 
 
 def test_the_message_says_what_was_expected(shop):
