@@ -15,6 +15,8 @@ from .judgements import DOWN_S, MAX_START_S, Judgement
 
 SLOW_PAGE_S = 1.0
 """Most first responses take less than this. Only slower ones need to hold an update."""
+SWITCH_S = 1.0
+"""For how long the requests of a site may still reach a backend's replica that has been replaced."""
 SILENCE, REDIRECT_LOOP, MAINTENANCE = 0, 508, 503
 """The first two stand for a request that has ended without a response, and for redirects that never end."""
 STARTING = (SILENCE, 404, 502, 503, 504)
@@ -154,14 +156,14 @@ def _judge_page(old: Answers, new: Answers, *, began_s: float, ready_s: float, i
 
 def judge_site_pages(before: Answers, now: Answers, *, running_s: float, ready_s: float) -> Judgement:
     """Judge a backend by the pages of an unchanged site in front of it. The backend has been new for `running_s`."""
-    judgements = []
-    for page in now:
+    fresh = [page for page in now if page.status is not None and page.last_s < running_s - SWITCH_S]
+    # A host on which the site no longer runs keeps its last answers.
+    awaited = {page.url for page in before if page.is_working} - {page.url for page in fresh}
+    judgements = [Judgement("in-doubt")] if awaited and running_s < DOWN_S else []
+    for page in fresh:
         earlier = [other.grade for other in before if other.url == page.url and other.is_working]
-        is_fresh = page.last_s < running_s
-        if not earlier or (is_fresh and page.status == MAINTENANCE):
+        if not earlier or page.status == MAINTENANCE:
             judgements.append(Judgement("no-evidence"))
-        elif not is_fresh:
-            judgements.append(Judgement("in-doubt" if running_s >= SLOW_PAGE_S else "no-evidence"))
         elif page.grade >= max(earlier):
             judgements.append(Judgement("worked"))
         elif ready_s - page.last_s < page.patience_s:

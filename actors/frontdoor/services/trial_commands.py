@@ -14,6 +14,8 @@ from ...state.values.commands import Command, FailUpdate, HoldUpdate, JudgeHando
 HOLD_MS, RENEW_MS = 3_000, 2_000
 """How long a hold lasts, and how little of it must be left before it is renewed. A hold expires by itself, so that no
 update depends on the host that judges it."""
+END_HOLD_MS = 10_000
+"""A hold of only the end is longer, because a busy host must not miss the one moment that it is for."""
 
 
 def make_failure(trial: Trial, judgement: Judgement, cluster: str) -> Command:
@@ -30,8 +32,18 @@ def choose_hold(trial: Trial, judgement: Judgement, *, is_complete: bool) -> Com
     held_ms = trial["held_until_ms"] - trial["now_ms"]
     _, stage = trial.get("recorded", (0, ""))
     if judgement.state == "in-doubt" and stage != "confirmed":
-        return _make_hold(trial, trial["now_ms"] + HOLD_MS) if held_ms < RENEW_MS else None
+        is_held = held_ms >= RENEW_MS and not trial.get("holds_only_end")
+        return None if is_held else _make_hold(trial, trial["now_ms"] + HOLD_MS)
     return _make_hold(trial, 0) if held_ms > 0 and is_complete else None
+
+
+def choose_end_hold(trial: Trial) -> Command | None:
+    """Keep the update of a backend from ending as soon as its old replica stops. Until then, the pages of a site may
+    come from either replica, so they say nothing."""
+    if trial.get("holds_only_end") and trial["held_until_ms"] - trial["now_ms"] > END_HOLD_MS / 2:
+        return None
+    until_ms = trial["now_ms"] + END_HOLD_MS
+    return HoldUpdate(name=trial["service"], template=trial["new"], until_ms=until_ms, holds_only_end=True)
 
 
 def choose_record(trial: Trial, judgement: Judgement, *, began_s: float, is_complete: bool) -> Command | None:

@@ -54,6 +54,8 @@ class _Survey:
             trial = self._describe_trial(service, age_s)
             trial["is_update"] = True
             trial["held_until_ms"] = update.held_until_ms
+            trial["holds_only_end"] = update.holds_only_end
+            trial["is_beside_last"] = service.replicas == 1 and self._source.state.running_count(service.name) > 1
             trial["awaits_canary"] = _awaits_canary(self._source, service)
             if _has_visitors(service):
                 yield trial
@@ -135,8 +137,8 @@ class _Survey:
         for site in self._table.of_stack(stack):
             if not _has_visitors(site) or not site.spec.update.judges_requests or site.has_active_update:
                 continue
-            if site.departure is not None:
-                continue  # It belongs to the previous release, and may have lost what it needs.
+            if site.departure is not None or not site.replicas:
+                continue  # It is stopped, or belongs to the previous release and may have lost what it needs.
             replaced = [needed for needed in list_with_dependencies(self._table, site) if needed.has_active_update]
             in_front = SiteInFront(
                 name=site.name,

@@ -205,7 +205,8 @@ class ServiceQueries:
         running = self._tables.replicas_of(service).on(self._tables.nodes.ready).running()
         new = running.of_version(record.template)
         left_ms = new.first_change_ms() + policy.monitor_s * 1_000 - now_ms if new else math.inf
-        left_ms = max(left_ms, update.held_until_ms - now_ms)
+        if not update.holds_only_end:
+            left_ms = max(left_ms, update.held_until_ms - now_ms)
         return left_ms if left_ms > 0 and len(new) < len(running) else None
 
     def count_replaced_ending(self, record: ServiceRecord) -> int:

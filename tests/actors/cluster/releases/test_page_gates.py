@@ -143,6 +143,23 @@ def test_a_backend_is_judged_by_the_pages_of_its_site(shop, status, state):
     assert ("shop_web, the site answered GET" in verdict["message"]) == (state == "failed")
 
 
+@pytest.mark.parametrize(("status", "state", "running"), [(200, "succeeded", 2), (500, "failed", 1)])
+def test_a_backend_that_starts_first_is_judged_once_it_serves_alone(shop, status, state, running):
+    def deploy(number):
+        update = {"monitor": "2s", "order": "start-first", "failure_action": "rollback"}
+        php = {"image": f"shop:{number}", "restart": "always", "deploy": {"update_config": update}}
+        return shop.deploy({"web": site(1) | {"depends_on": ["php"]}, "php": php | {"healthcheck": {"test": "true"}}})
+
+    shop.follow(deploy(1))
+    shop.wait(10)
+    changed = deploy(2)
+    for _ in range(20):
+        if 1 in shop.running("php"):
+            shop.wait(0.5)
+    shop.page_statuses[1] = status
+    assert (shop.follow(changed)["state"], shop.running("php")) == (state, {running})
+
+
 @pytest.mark.parametrize("order", ["start-first", "stop-first"])
 def test_no_check_passes_the_failed_release_once(shop, order):
     update = {"order": order}
