@@ -18,7 +18,6 @@ import msgspec
 from raftyard.actors.errors import command_line
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted
-from raftyard.actors.rollouts.progress import JOBS
 from raftyard.actors.rollouts.waiting import MIN_PAUSE_S, poll_rollout, versions_in
 from raftyard.api.calling.rollouts import read_removal, read_rollout
 from raftyard.api.client import Client
@@ -144,7 +143,7 @@ def _follow(
     logs = command_line("logs", *filter(None, troubled[:MAX_SERVICES] or [stack]), cluster=client.cluster)
     if rollout["state"] == "failed" and stack:
         screen.clear()
-        has_job = any(service["mode"] in JOBS for answer in changed for service in answer["services"])
+        has_job = any(service["mode"].endswith("job") for answer in changed for service in answer["services"])
         echo_wrapped("\n".join(map(printable, describe_failure(stack, rollout, logs, has_job=has_job))), err=True)
         echo_restore_advice(rollout.get("undoing_backups", ()), is_rolled_back="command" not in rollout, err=True)
         return FAILED
