@@ -60,6 +60,8 @@ def _find_fault(page: Page, spec: ServiceSpec) -> tuple[str, str] | None:
     """Return what is wrong with a page, and what to do."""
     if not _PATH.fullmatch(page.path):
         return f"{page.path[:100]!r} is not the path of a page", _EXAMPLE
+    if re.search("/:[2-5][0-9][0-9]$|[a-z]:[2-5]0[0-9]$", page.path):
+        return f"{page.path[:100]!r} seems to end with a status", f"add a space after the colon; {_EXAMPLE}"
     if page.domain and ("*" in page.domain or not can_be_served(page.domain, "")):
         return f"{page.domain[:100]!r} is not a domain name", f"{_EXAMPLE}, or shop.example.com/login"
     if 0 < page.status < 200:

@@ -51,6 +51,8 @@ class PageGate:
         self._better, self._shared_rounds = old, 0
         self.is_silent = new == SILENCE
         self.comparison = f"with {describe_status(new, self._expected)}, and the old one with {describe_status(old)}"
+        if is_wrong and new == old:
+            self.comparison += ". If that is as it should be, correct check_pages"
         if new in STARTING:
             self._starting_s = age_s
         self.has_failed = age_s >= min(MAX_START_S, self._starting_s + DOWN_S)
