@@ -56,6 +56,7 @@ def make_spec(marker: str) -> dict[str, Any]:
             site | {"unavailable_page": marker},
             {"name": "old.test", "redirect": f"https://shop.test/{marker}"},
         ],
+        "check_pages": [{"path": f"/health?key={marker}"}],
         "volumes": [
             {"source": "data", "target": "/data", "labels": pairs},
             {"source": "share", "target": "/share", "driver_opts": {"type": "nfs", "o": f"addr={marker}"}},

@@ -150,7 +150,7 @@ def test_a_failed_up_gives_a_shared_cause_once_and_no_advice_that_does_not_fit(s
     shop.write(web={"ports": ["8080:80"]} | crashes, worker=crashes)
     failed = shop.run("up", 1)
     assert failed.stderr.startswith("Release 2 of shop failed: web and worker exited with code 3.\n")
-    assert "Migrations are not undone." in failed.stderr and failed.stderr.count("raftyard ") == 1
+    assert "Migrations" not in failed.stderr and failed.stderr.count("raftyard ") == 1
     assert failed.stderr.endswith("Logs: raftyard logs shop_web shop_worker\n")
     assert "deployed" not in failed.output and "stop-first" not in failed.output
 

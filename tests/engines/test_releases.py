@@ -30,7 +30,7 @@ def test_only_requests_to_a_bad_canary_fail(site: ReleasedSite) -> None:
     assert (answers, site.list_containers()) == ({"one"}, before)
 
     said, answers = site.release("errors", code=1, status="500 Broken", monitor_s=60)
-    assert "requests with errors" in said and "Migrations are not undone" in said
+    assert "requests with errors" in said and "--no-check" in said
     assert (answers, site.list_containers()) == ({"one", "500"}, before)
 
     _, answers = site.release("two", program=f"sleep 1 && {SERVE}")

@@ -47,10 +47,7 @@ class Outcome(NamedTuple):
 JOB = {"mode": "replicated-job", "restart_policy": {"condition": "none"}}
 SCALE = requests.ChangeService(service="shop_web", body={"replicas": 3}, is_patch=True)
 SAME, OTHER = (requests.ChangeStack(stack="shop", body={"services": web(image)}) for image in ("web:2", "web:3"))
-ERRORS = (
-    "requests with errors. If it needs time to warm up, give it a health check. "
-    "To deploy it anyway, set `max_failure_ratio: 1` in its update_config."
-)
+ERRORS = "requests with errors. To deploy it anyway, add --no-check to `raftyard up`."
 PAUSED = "\nweb  still runs release 1\nLogs: raftyard logs shop_web\nGo back: raftyard rollback"
 ROLLED_BACK = "\nweb  still runs release 1\nThe update was rolled back"
 OUTCOMES = {

@@ -40,7 +40,7 @@ def test_a_maintenance_page_can_be_forced_and_the_next_failure_returns_to_it():
         release_web(shop, 1)
         shop.wait(2)
         message = release_web(shop, 2, "errors")["message"]
-        assert "max_failure_ratio: 1" in message and "health check" in message
+        assert "add --no-check" in message
         assert release_web(shop, 2, "errors", {"max_failure_ratio": 1})["state"] == "succeeded"
         assert release_web(shop, 3, "web")["state"] == "failed"
         assert shop.visit() == {2}

@@ -22,6 +22,7 @@ class OutcomesAreTrue(PromiseChecker):
     Exceptions:
     - Cron services, and the services that the list calls `untested`, need not have run.
     - The jobs of a rollback may have failed.
+    - While a deployment waits for the next attempt of a replica that has failed, its release is listed as failed.
     - A database's first version counts once it has been replaced, even if it has never listened.
     """
 
@@ -44,6 +45,8 @@ class OutcomesAreTrue(PromiseChecker):
         number, state = verdict["release"]["number"], verdict["state"]
         releases = self.world.ask(DescribeReleases(stack=STACK))["results"]
         outcome = next(release["outcome"] for release in releases if release["number"] == number)
+        if state == "in-progress" and "last exit" in verdict["message"] and outcome in _AGREEING["failed"]:
+            return
         self.require(outcome in _AGREEING[state], f"the deployment is {state}, but release {number} is {outcome}")
 
     def note_rest(self) -> None:
