@@ -51,7 +51,7 @@ services:
     image: redis:7
     restart: always
     container_name: shop-database
-    networks: {back: {ipv4_address: 172.29.7.10}}
+    networks: {back: {ipv4_address: 10.214.7.10}}
     healthcheck: {test: redis-cli ping, interval: 2s}
     mem_limit: 200m
     mem_reservation: 50m
@@ -67,7 +67,7 @@ services:
 networks:
   back:
     internal: true
-    ipam: {config: [{subnet: 172.29.7.0/24}]}
+    ipam: {config: [{subnet: 10.214.7.0/24}]}
     driver_opts: {com.docker.network.driver.mtu: "1400"}
   outside: {external: true}
 volumes:
@@ -99,7 +99,7 @@ def test_docker_says_the_same_after_a_takeover_and_a_release(tmp_path: Path, mon
 LOOK_INSIDE = """
 exec 2>/dev/null
 ip -o link | grep -o '^[0-9]*: [a-z0-9]*\\|ether 02:00:00:00:00:..' | cut -d' ' -f2 | sort
-ip route | grep -c 'default via 172.29.8.1 '
+ip route | grep -c 'default via 10.214.8.1 '
 grep -E ' /(spool|scratch|flat|public|uploads) ' /proc/mounts | cut -d' ' -f2- | sort
 ls /usr /uploads
 cat /proc/self/oom_score_adj /etc/hook /etc/motto /colour /settings /run/secrets/*

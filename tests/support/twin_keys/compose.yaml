@@ -126,7 +126,7 @@ services:
       back: {aliases: [site], driver_opts: {com.example.speed: fast}}
       front:
         priority: 10
-        ipv4_address: 172.29.8.10
+        ipv4_address: 10.214.8.10
         ipv6_address: "fd00:29:8::10"
         link_local_ips: [169.254.8.8]
       outside: {}
@@ -161,10 +161,10 @@ networks:
     enable_ipv6: true
     attachable: true
     labels: {zone: front}
-    ipam:
+    ipam:  # outside the ranges from which Docker picks the addresses of other networks
       driver: default
       config:
-        - {subnet: 172.29.8.0/24, ip_range: 172.29.8.128/25, gateway: 172.29.8.1, aux_addresses: {router: 172.29.8.2}}
+        - {subnet: 10.214.8.0/24, ip_range: 10.214.8.128/25, gateway: 10.214.8.1, aux_addresses: {router: 10.214.8.2}}
         - {subnet: "fd00:29:8::/64", gateway: "fd00:29:8::1"}
   back:
     internal: true
