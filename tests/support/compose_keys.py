@@ -52,8 +52,8 @@ DIFFERENCES = (
     ),
     KeyDifference(
         "jobs.*",
-        "They are listed, but not deployed. Use a [cron service](jobs.md#run-a-job-on-a-schedule), or `raftyard run` "
-        "with a service that has `scale: 0`.",
+        "They are listed, but not deployed. Use a [cron service](jobs.md#run-a-job-on-a-schedule), or "
+        "`raftyard run SERVICE` with a service that has `scale: 0`.",
     ),
     KeyDifference(
         "services.logging",
