@@ -23,6 +23,7 @@ class OutcomesAreTrue(PromiseChecker):
     - Cron services, and the services that the list calls `untested`, need not have run.
     - The jobs of a rollback may have failed.
     - While a deployment waits for the next attempt of a replica that has failed, its release is listed as failed.
+    - A verdict leaves out the services that `up SERVICE` does not name, or that the operator has stopped meanwhile.
     - A database's first version counts once it has been replaced, even if it has never listened.
     """
 
@@ -42,6 +43,9 @@ class OutcomesAreTrue(PromiseChecker):
             return
         if any(service.get("cause") in ("overtaken", "removed", "paused") for service in verdict["services"]):
             return  # The operator has interfered, so the verdict says nothing about the release.
+        judged = {service["name"] for service in verdict["services"] if "stopped" not in service["progress"]}
+        if verdict["state"] == "succeeded" and not judged.issuperset(_list_staying(verdict["release"]["changes"])):
+            return
         number, state = verdict["release"]["number"], verdict["state"]
         releases = self.world.ask(DescribeReleases(stack=STACK))["results"]
         outcome = next(release["outcome"] for release in releases if release["number"] == number)
@@ -74,3 +78,7 @@ class OutcomesAreTrue(PromiseChecker):
             condition = "completed" if role in JOBS else "healthy"
             has_worked = any(run.has_met(condition, self.world.now_s) for run in self.world.list_runs(service, image))
             self.require(has_worked, f"release {release['number']} has worked, but {service} ({image}) never has")
+
+
+def _list_staying(changes: dict[str, str]) -> list[str]:
+    return [name for name, change in changes.items() if change != "removed"]
