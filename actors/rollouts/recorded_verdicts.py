@@ -30,7 +30,8 @@ def choose_record(
         return None
     obstacles, cleared = {}, []
     for verdict in view["services"]:
-        name, facts = verdict["name"], services[verdict["name"]]
+        name = verdict["name"]
+        facts = services.get(name)  # A verdict can also name a service that is leaving.
         if facts is None or facts["service"].get("stack") != release["stack"]:
             continue
         recorded = facts.get("obstacle")
