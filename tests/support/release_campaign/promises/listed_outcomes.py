@@ -32,8 +32,11 @@ class OutcomesAreTrue(PromiseChecker):
     def __init__(self, world: ShopWorld) -> None:
         super().__init__(world)
         self._failed: set[int] = set()
+        self._stopped_s = -1.0
 
     def note_change(self, change: OperatorChange) -> None:
+        if change.verb == "stop":
+            self._stopped_s = change.began_s
         if change.ends_cluster:
             self._failed = set()
 
@@ -43,8 +46,9 @@ class OutcomesAreTrue(PromiseChecker):
             return
         if any(service.get("cause") in ("overtaken", "removed", "paused") for service in verdict["services"]):
             return  # The operator has interfered, so the verdict says nothing about the release.
-        judged = {service["name"] for service in verdict["services"] if "stopped" not in service["progress"]}
-        if verdict["state"] == "succeeded" and not judged.issuperset(_list_staying(verdict["release"]["changes"])):
+        judged = {service["name"] for service in verdict["services"]}
+        is_whole = judged.issuperset(_list_staying(verdict["release"]["changes"])) and self._stopped_s < change.began_s
+        if verdict["state"] == "succeeded" and not is_whole:
             return
         number, state = verdict["release"]["number"], verdict["state"]
         releases = self.world.ask(DescribeReleases(stack=STACK))["results"]
