@@ -27,7 +27,9 @@ def as_writer(wanted: DesiredReplica) -> VolumeWriter:
     """Describe a replica as it will be once it runs."""
     name = f"{wanted.service}.{wanted.slot}"
     mounts = data_mounts(wanted)
-    return VolumeWriter(name=name, mounts=mounts, key=wanted.key, service=wanted.service, stack=wanted.stack)
+    return VolumeWriter(
+        name=name, mounts=mounts, key=wanted.key, service=wanted.service, stack=wanted.stack, image=wanted.spec.image
+    )
 
 
 def select_writers(
