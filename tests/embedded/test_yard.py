@@ -223,13 +223,13 @@ def test_mistakes_leave_the_cluster_working(clock: Any, tmp_path: Path) -> None:
 
 def test_files_are_merged_and_what_has_no_effect_is_logged(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     files = [tmp_path / "compose.yaml", tmp_path / "debug.yaml"]
-    files[0].write_text("services: {web: {image: web, cpu_rt_period: 1400}}")
+    files[0].write_text("services: {web: {image: web, network_mode: bridge}}")
     files[1].write_text("services: {shell: {image: 'shell:${TAG}', profiles: [debug]}}")
     (tmp_path / "test.env").write_text("TAG=2")
     with Yard(1, clock="virtual") as yard:
         yard.deploy(files, name="shop", profiles="debug", env_files=tmp_path / "test.env")
         assert {service["spec"]["image"] for service in yard.services()} == {"web", "shell:2"}
-    assert "stack shop: $.services.web.cpu_rt_period" in caplog.text
+    assert "stack shop: $.services.web.network_mode" in caplog.text
 
 
 def test_a_simulation_needs_no_with() -> None:
