@@ -103,7 +103,7 @@ class Rights:
             shown = self._clusters.ask(cluster, DescribeStack(stack=stack))
         except NotFound:
             return False
-        return any(own["name"] == service for own in shown["services"])
+        return any(own["name"] == service for own in (*shown["services"], *shown.get("temporary_services", ())))
 
 
 def _is_met(need: Need, caller: Caller) -> bool:

@@ -49,6 +49,7 @@ from .sources import (
     NO_FILE,
     Sources,
     compose_files,
+    may_have_profiles,
     notes_on_unread_files,
     notes_on_withheld,
     project_folder,
@@ -59,12 +60,13 @@ from .sources import (
 
 TIMEOUT_S = 60.0
 NOT_ENABLED = f"{NONE_ENABLED}; enable one with --profile"
+_NONE_SELECTED = "no service selected"
 _VAGUE = ("additional properties", "false schema", "strconv", "decoding failed", "must be a mapping")
 """Error messages that do not say what is valid."""
 _NEWER_KEY = r"propert(y|ies) .{0,200}\b(jobs|pre_start)\b.{0,200} not allowed"
 """How Compose refuses a key that only its later versions know."""
 _HINTS = {
-    "no service selected": NOT_ENABLED,
+    _NONE_SELECTED: NOT_ENABLED,
     "refers to undefined (network|volume|secret|config)": "declare it at the top level of the file",
     r"UTF-8 octet|\\xff\\xfe|\\xfe\\xff": "save the file as UTF-8",
     _NEWER_KEY: f"this Docker Compose is too old for that key; {upgrade_advice()}",
@@ -174,10 +176,19 @@ def _restore_required_paths(document: dict[str, Any], command: tuple[str, ...], 
             options["create_host_path"] = False
 
 
-def may_have_profiles(sources: Sources) -> bool:
-    """Check, without parsing the files, whether they or the files that they refer to could have profiles."""
-    files = [file for file in compose_files(sources) if file.is_file()]
-    return any(re.search(rb"profiles|include|extends", file.read_bytes()) for file in files)
+def list_disabled_services(sources: Sources, stack: str) -> list[str]:
+    """List the services whose profiles are not enabled. Unlike `load`, this needs no secrets. Raises WrongFile."""
+    usual = find_compose()
+    with readable(sources) as copied:
+        if usual is None:
+            return list(_read_plain(copied, stack)[0].document.get(INACTIVE, ()))
+        command = choose_compose(usual, sources, stack).command
+        ran = _config(command, copied, stack, "--services", "--no-consistency")
+        errors = _messages(ran.stderr)[1]
+        if ran.returncode and errors and _NONE_SELECTED not in errors:
+            raise WrongFile(f"{sources.label}: {errors}")
+        enabled = set(ran.stdout.split())
+        return [name for name in _services_of_all_profiles(command, copied, stack) if name not in enabled]
 
 
 def _services_of_all_profiles(command: tuple[str, ...], sources: Sources, stack: str) -> list[str]:
@@ -336,6 +347,18 @@ def _place_and_hint(sources: Sources, stack: str) -> str:
 
 
 def _load_plain(sources: Sources, stack: str) -> Loaded:
+    loaded, variables = _read_plain(sources, stack)
+    document = loaded.document
+    if not document["services"] and INACTIVE in document:
+        raise WrongFile(f"{sources.label}: {NOT_ENABLED}")
+    copied = list_copied_files(document)
+    add_contents(document, variables)
+    add_profiles(document, project_folder(sources), variables)
+    return msgspec.structs.replace(loaded, copied=copied)
+
+
+def _read_plain(sources: Sources, stack: str) -> tuple[Loaded, dict[str, str]]:
+    """Merge the files without Docker Compose. Also returns the variables."""
     if "-" in sources.files:
         raise WrongFile(f"standard input can only be read with Docker Compose; {installation_advice()}")
     folder = project_folder(sources)
@@ -345,9 +368,4 @@ def _load_plain(sources: Sources, stack: str) -> Loaded:
     document, relative = read_plain(
         compose_files(sources), folder=folder, profiles=sources.profiles, variables=variables, unset=unset
     )
-    if not document["services"] and INACTIVE in document:
-        raise WrongFile(f"{sources.label}: {NOT_ENABLED}")
-    copied = list_copied_files(document)
-    add_contents(document, variables)
-    add_profiles(document, folder, variables)
-    return Loaded(document=document, relative=relative, unset=tuple(unset), copied=copied)
+    return Loaded(document=document, relative=relative, unset=tuple(unset)), variables

@@ -166,6 +166,12 @@ def compose_files(sources: Sources) -> list[Path]:
     return _listed_files(sources) or [files[0] for files in _usual_files(sources)]
 
 
+def may_have_profiles(sources: Sources) -> bool:
+    """Check, without parsing the files, whether they or the files that they refer to could have profiles."""
+    files = [file for file in compose_files(sources) if file.is_file()]
+    return any(re.search(rb"profiles|include|extends", file.read_bytes()) for file in files)
+
+
 def notes_on_unread_files(sources: Sources) -> tuple[str, ...]:
     """Say which files are not read because another one has a name that Compose prefers."""
     if sources.files or _listed_files(sources):

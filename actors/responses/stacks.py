@@ -27,6 +27,8 @@ class StackDetail(StackSummary):
     """A stack together with its services."""
 
     services: list[ServiceSummary]
+    temporary_services: NotRequired[list[ServiceSummary]]
+    """The services of one-off commands. They use its networks and volumes, but are no members."""
     release: NotRequired[int]
     """The number of its newest release."""
     release_index: NotRequired[int]

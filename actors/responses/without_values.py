@@ -24,6 +24,8 @@ def service_without_values(service: Service) -> Service:
 def stack_without_values(stack: StackDetail) -> StackDetail:
     """Hide the values in the services of a stack."""
     shown = stack | {"services": [service_without_values(service) for service in stack["services"]]}
+    if temporary := stack.get("temporary_services"):
+        shown["temporary_services"] = [service_without_values(service) for service in temporary]
     shown.pop("shown_notes", None)  # These digests would confirm a guess of a note, or of a mounted file.
     shown.pop("directory", None)
     return shown

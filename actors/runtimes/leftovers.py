@@ -24,7 +24,7 @@ from .containers.labels import LABEL
 from .containers.networks.spanning_networks import SpanningNetworks
 from .containers.stack_resources import StackResources
 from .containers.volumes.anonymous import remove_slot_volumes
-from .interface import EngineRefused, Kind
+from .interface import EngineConflict, EngineRefused, Kind
 from .processes.launch_spec import MARK
 
 GRACE_S = 10.0
@@ -140,7 +140,8 @@ def remove_unused(api: EngineApi, home: str, *, keep_volumes: bool) -> None:
     if home not in [leftover.home for leftover in left_containers(api)]:
         spanning.end()
         leave_pools(api, home)
-    StackResources(api, home, spanning).prune()
+    with suppress(EngineConflict):  # A network without containers does no harm.
+        StackResources(api, home, spanning).prune()
     if not keep_volumes:
         remove_slot_volumes(api, home)
 

@@ -44,7 +44,7 @@ def ps(client: Client, selection: Selection, is_all: bool) -> Answer:
     The default is the project in this directory if it is deployed, and otherwise all services.
     """
     if selection.names or selection.project:
-        names = [match.service["name"] for match in selection.resolve_services(client)]
+        names = [match.service["name"] for match in selection.resolve_services(client, "list")]
         paths = [f"services/{name}/replicas" for name in sorted(names)]
         return list_for_ps(client, paths, lambda: replicas_of(client, names))
     if not is_all and (project := current_project()):

@@ -103,7 +103,7 @@ def status(client: Client, selection: Selection) -> Status:
     """
     answer = ask_status(client)
     if selection.names or selection.project:
-        answer["selected"] = [match.service for match in selection.resolve_services(client)]
+        answer["selected"] = [match.service for match in selection.resolve_services(client, "list")]
     with suppress(RaftyardError):  # The health says why the server does not answer.
         services = client.all("services")["results"]
         if "selected" in answer and (others := _list_other_stacks(services, answer["selected"])):

@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from msgspec.structs import replace
+
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.file import WrongFile
+from raftyard.actors.projects.loader import load
 from raftyard.actors.projects.services import name_images
 from raftyard.actors.runtimes.containers.images.names import with_tag
+from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.api.client import Client
 from raftyard.projects.images.delivery import DeliveryOptions, ImageDelivery, known_id
 from raftyard.projects.local_engine import find_local_engine
@@ -18,29 +22,47 @@ from raftyard.projects.server_facts import deployed_services
 from raftyard.projects.service_choice import ServiceChoice, load_chosen
 
 from ..client.stated_project import stated_sources
+from ..errors import Invalid
 from ..wrapping import echo_wrapped
 from .deployment_request import Deployment
 from .file_messages import echo_note, naming
 from .reading import read_project
 
 
-def read_image_and_variables(client: Client, service: Mapping[str, Any]) -> dict[str, Any]:
-    """Prepare a service as `up --no-deps` would, including its build, and return its `image` and `env`. Raises Failed
-    and RaftyardError."""
-    stack, sources = service["stack"], stated_sources()
-    deployment = Deployment(sources=sources, name=stack, is_up=True, choice=_choose_only(service))
+def has_service(stack: str, service: str) -> bool:
+    """Check whether the files describe a service, in any profile. Raises Invalid."""
+    try:
+        document = load(stated_sources()._replace(profiles=("*",)), stack).document
+    except WrongFile as error:
+        raise Invalid(str(error)) from None
+    return service.removeprefix(f"{stack}_") in document["services"]
+
+
+def refuse_beside_compose(client: Client, stack: str) -> None:
+    """Raise Invalid if Docker Compose still runs the project, because a command would not find its services."""
+    engine = None if deployed_services(client, stack) else find_local_engine(client)
+    if engine and any(container.is_running for container in engine.list_compose_containers(stack)):
+        raise Invalid(f"Docker Compose runs {stack}; use `docker compose run`, or take it over with `raftyard up`")
+
+
+def read_service(client: Client, stack: str, service: str) -> tuple[dict[str, Any], ServiceSpec]:
+    """Prepare a service as `up --no-deps` would, including its build. Returns the document, and the spec with the exact
+    image of that build. Raises Failed and RaftyardError."""
+    sources = stated_sources()
+    deployment = Deployment(sources=sources, name=stack, is_up=True, choice=_choose_only(stack, service))
     document = read_project(client, deployment, deployed_services(client, stack), echo_note).document
     with naming(sources.label, sources):
         client.ask("POST", "plan", {"stack": {"name": stack, "document": document}})  # It fails if `up` would.
     read = read_stack(stack, document)
-    spec = dict(read.services)[service["name"]]
-    return {"image": read.networking.findings.builds.get(spec.image, spec.image), "env": spec.env}
+    spec = dict(read.services)[service]
+    return document, replace(spec, image=read.networking.findings.builds.get(spec.image, spec.image))
 
 
 def warn_of_other_image(client: Client, service: Mapping[str, Any]) -> None:
     """Warn if the project's files give a service another image than the deployed one, as Docker Compose would use
     that."""
-    stack, choice = service["stack"], _choose_only(service)
+    stack = service["stack"]
+    choice = _choose_only(stack, service["name"])
     try:
         document = load_chosen(stated_sources(), stack, choice).document
     except (WrongFile, InvalidRequest):
@@ -52,8 +74,8 @@ def warn_of_other_image(client: Client, service: Mapping[str, Any]) -> None:
         echo_wrapped(printable(f"warning: {difference}; {advice}"), err=True)
 
 
-def _choose_only(service: Mapping[str, Any]) -> ServiceChoice:
-    return ServiceChoice((service["name"].removeprefix(f"{service['stack']}_"),), with_dependencies=False)
+def _choose_only(stack: str, service: str) -> ServiceChoice:
+    return ServiceChoice((service.removeprefix(f"{stack}_"),), with_dependencies=False)
 
 
 def _describe_difference(client: Client, service: Mapping[str, Any], wanted: str) -> str:

@@ -1,20 +1,18 @@
-"""The options that select the files of a Compose project. `ps` has them too and must start quickly, so the modules that
-read the files are imported late."""
+"""The options that select the files of a Compose project."""
 
 from __future__ import annotations
 
 import functools
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 import click
 
+from raftyard.actors.projects.sources import Sources
+
 from ..client.declaring import names_of
 from .selection import Selection, require_project_name
-
-if TYPE_CHECKING:
-    from raftyard.actors.projects.sources import Sources
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 IMPORT_IMAGE = "busybox:1"
@@ -75,8 +73,8 @@ def with_selection(*, has_short_options: bool = True, argument: str = "names") -
             given = {key: options.pop(key) for key in _SOURCE_OPTIONS}
             # As in Compose, a project that is only given by its name needs no files.
             has_files = bool(given["files"]) or not project
-            sources = _pop_sources(given) if has_files and any(given.values()) else None
-            project = project or (require_project_name(sources) if sources else "")
+            sources = _pop_sources(given) if has_files else Sources(**given)
+            project = project or (require_project_name(sources) if any(sources) else "")
             return command(*arguments, selection=Selection(names, project, sources), **options)
 
         return wrapped  # type: ignore[return-value]
@@ -120,8 +118,6 @@ def _file_options(*aliases: str) -> Callable[[_Command], _Command]:
 
 def _pop_sources(options: dict[str, Any]) -> Sources:
     """Remove the file options from a command's options, and check that the files exist."""
-    from raftyard.actors.projects.sources import Sources
-
     sources = Sources(**{key: options.pop(key) for key in _SOURCE_OPTIONS})
     for file in (*sources.files, *sources.env_files):
         if file != "-" and not Path(file).is_file():

@@ -8,19 +8,46 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 MAX_AT_ONCE = 32
 
 
+class WaitingLine:
+    """Hands out the keys of `waits_for`, each once all keys that it waits for are finished."""
+
+    def __init__(self, waits_for: Mapping[str, Collection[str]]) -> None:
+        self._blocked = {name: {other for other in others if other in waits_for} for name, others in waits_for.items()}
+        self._followers = find_dependents(self._blocked)
+        self._ready = [name for name, others in self._blocked.items() if not others]
+        self._unfinished = len(waits_for)
+
+    def __bool__(self) -> bool:
+        return bool(self._unfinished)
+
+    def take_ready(self) -> list[str]:
+        """Return the keys whose turn has come since the last call."""
+        # Containers from different versions of a file can form a circle.
+        is_circle = not self._ready and len(self._blocked) == self._unfinished
+        ready, self._ready = list(self._blocked) if is_circle else self._ready, []
+        for name in ready:
+            del self._blocked[name]
+        return ready
+
+    def finish(self, name: str) -> None:
+        self._unfinished -= 1
+        for follower in self._followers[name]:
+            if follower in self._blocked:
+                self._blocked[follower].remove(name)
+                if not self._blocked[follower]:
+                    self._ready.append(follower)
+
+
 def run_in_order(waits_for: Mapping[str, Collection[str]], act: Callable[[str], None]) -> None:
     """Call `act` for each key of `waits_for`, once the calls for all keys that it waits for have returned."""
-    unfinished = dict(waits_for)
-    running: dict[str, Future[None]] = {}
+    line = WaitingLine(waits_for)
+    running: dict[Future[None], str] = {}
     with ThreadPoolExecutor(MAX_AT_ONCE) as pool:
-        while unfinished:
-            ready = [name for name, others in unfinished.items() if unfinished.keys().isdisjoint(others)]
-            # Nothing is ready if containers from different versions of a file form a circle.
-            running |= {name: pool.submit(act, name) for name in ready or unfinished if name not in running}
-            wait(running.values(), return_when=FIRST_COMPLETED)
-            for name in [name for name, future in running.items() if future.done()]:
-                running.pop(name).result()
-                del unfinished[name]
+        while line:
+            running |= {pool.submit(act, name): name for name in line.take_ready()}
+            for future in wait(running, return_when=FIRST_COMPLETED).done:
+                future.result()
+                line.finish(running.pop(future))
 
 
 def find_dependents(depends_on: Mapping[str, Collection[str]]) -> dict[str, list[str]]:
@@ -36,6 +63,9 @@ def find_dependents(depends_on: Mapping[str, Collection[str]]) -> dict[str, list
 def add_dependencies(names: Iterable[str], depends_on: Callable[[str], Iterable[str]]) -> list[str]:
     """Return these services, followed by all that they need directly or indirectly."""
     needed = list(dict.fromkeys(names))
+    known = set(needed)
     for name in needed:
-        needed.extend([other for other in dict.fromkeys(depends_on(name)) if other not in needed])
+        new = [other for other in dict.fromkeys(depends_on(name)) if other not in known]
+        known.update(new)
+        needed.extend(new)
     return needed

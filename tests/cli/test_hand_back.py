@@ -26,7 +26,8 @@ def placeholders(monkeypatch: pytest.MonkeyPatch) -> list[tuple]:
     volumes = [slot_volume("shop_db", **{"raftyard.adopts": "abc"}), slot_volume("shop_cache"), slot_volume("blog_db")]
     engine = SimpleNamespace(
         host=ServerHost(installation="home"),
-        docker=lambda: nullcontext(SimpleNamespace(volumes=lambda filters: {"Volumes": volumes})),
+        docker=nullcontext,
+        list_volumes=lambda _: volumes,
         list_containers=lambda _: [{"Labels": OWN | {"raftyard.stack": "shop", "raftyard.service": "shop_db"}}],
         list_compose_containers=lambda _="": [],
     )

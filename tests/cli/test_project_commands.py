@@ -21,7 +21,7 @@ from raftyard.api import Client, create_server
 from raftyard.api.errors import Malformed
 from raftyard.api.formats.query import FIELDS
 from raftyard.cli import main
-from raftyard.cli.stacks.lifecycle import stop_services
+from raftyard.cli.stacks.stopping import stop_services
 from raftyard.server.rest_to_actors import ActorClusters
 
 pytestmark = pytest.mark.slow

@@ -65,7 +65,7 @@ def mistaken(yard: Yard, client: Client) -> None:
 def mistaken_in_commands(client: Client, selection: Selection) -> Column[TaskView]:
     """These are the answers that `up`, `ps` and `status` read."""
     print(read_stack(client, "shop")["services"][0]["runing"])  # wrong
-    print(selection.resolve_services(client)[0].service["nmae"])  # wrong
+    print(selection.resolve_services(client, "list")[0].service["nmae"])  # wrong
     print(list_replicas_here(client)["results"][0]["status"])  # wrong
     print(ask_status(client)["health"]["problems"][0]["sentense"])  # wrong
     return Column("Node", lambda task: task["host"])  # wrong for mypy

@@ -106,6 +106,7 @@ class Health(Part):
             def answered(answer: Promise) -> None:
                 if answer.error is None and answer.value is not None:
                     services.extend(answer.value["services"])
+                    services.extend(answer.value.get("temporary_services", ()))
                 ask(rest[1:])
 
             self._questions.ask_leader(STACK(rest[0])).on_settled(answered)

@@ -16,9 +16,9 @@ from ...state.machine import ClusterState
 from ...state.specs.databases.files import is_database_server
 from ...state.specs.networking import KnownJob
 from ...state.specs.redaction import spec_view
-from ...state.specs.service import ServiceSpec, is_temporary
+from ...state.specs.service import ServiceSpec
 from ...state.tables.services import Service, is_completed
-from ...state.values.records import StackRecord
+from ...state.values.records import ServiceRecord, StackRecord
 from .kinds import QuestionKind, Source, Value, select_page
 from .services import summarize_service
 
@@ -38,21 +38,24 @@ def _describe_stack(source: Source, question: Question) -> responses.StackDetail
     stack = None if question.name is None else state.stack(question.name)
     if stack is None:
         return None
-    services = [
-        summarize_service(state, record, source.cluster, source.now_ms, source.loop) for record in stack.services
-    ]
-    detail = cast(responses.StackDetail, {**_summarize_stack(state, stack), "services": services})
+
+    def summarize(records: tuple[ServiceRecord, ...]) -> list[responses.ServiceSummary]:
+        return [summarize_service(state, record, source.cluster, source.now_ms, source.loop) for record in records]
+
+    detail = cast(responses.StackDetail, {**_summarize_stack(state, stack), "services": summarize(stack.services)})
+    if stack.temporary:
+        detail["temporary_services"] = summarize(stack.temporary)
     if release := state.newest_release(stack.name):
         detail["release"], detail["release_index"] = release.number, release.origin.index
         if release.origin.commit and (rollback := state.find_commit_rollback(stack.name)):
             detail["rolled_back_in"] = rollback
-    first = state.service_table().all[stack.services[0].number]
+    services = state.service_table().of_stack(stack.name)
     if networking := state.networking_table().get(stack.name):
         detail["docker_networks"] = networking.docker_networks
-    if directory := _find_directory(state.service_table().of_stack(stack.name)):
+    if directory := _find_directory(services):
         detail["directory"] = directory
-    if first.like_compose:
-        detail["shown_notes"] = [*first.shown_notes]
+    if services[0].like_compose:
+        detail["shown_notes"] = [*services[0].shown_notes]
     return detail
 
 
@@ -102,7 +105,7 @@ def _read_stack_document(source: Source, question: Question) -> StoredDocument |
     if stack is None:
         return None
     document, variables = state.document_of(stack.name)
-    lasting = [record for record in stack.services if not is_temporary(record.spec) and not record.is_leaving]
+    lasting = [record for record in stack.services if not record.is_leaving]
     specs = {record.name: spec_view(record.spec, rules=state.rules) for record in lasting}
     return {"document": document, "variables": variables, "specs": specs}
 

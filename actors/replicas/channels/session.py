@@ -25,6 +25,12 @@ class Replicas(Protocol):
     def open_channel(self, seen: ObservedReplica, target: ChannelTarget, buffers: ChannelBuffers) -> OpenEnd: ...
 
 
+class StopCommand(Message, frozen=True, kw_only=True, gc=False):
+    """To a ChannelSession: ask the command to end. Without a `signal`, it gets the image's stop signal, or SIGTERM."""
+
+    signal: str
+
+
 class _News(Message, frozen=True, kw_only=True, gc=False):
     """Sent by the replica's end of the channel when it has written or read something."""
 
@@ -71,6 +77,8 @@ class ChannelSession(Actor):
         match message:
             case TakeTurn():
                 self._take(message)
+            case StopCommand() if self._end is not None:
+                self._end.signal(message.signal)
             case _News():
                 self._buffers.noted()
                 self._answer()

@@ -8,6 +8,7 @@ from ...messages import NodeAnswer
 from ...runtimes.interface import ObservedReplica
 from ...system import Context
 from ...units import ns_from_s
+from ..engine_messages import CallResult
 from ..images.engine_images import EngineImages
 from ..listing import Listing
 from ..replica_table import ReplicaTable
@@ -18,6 +19,8 @@ PRUNE_AGAIN_S = 30.0
 """The delay until the next attempt, if there was no leader to say which slots exist."""
 PRUNE_SOON_S = 3.0
 """The delay after the removal of a replica until unused networks are removed."""
+FIRST_RETRY_S = 0.25
+"""The delay after a cleanup has failed, while `down` may be waiting for it. It doubles with each failure."""
 
 
 class Cleanup:
@@ -37,6 +40,7 @@ class Cleanup:
         self._storage = storage
         self._is_busy = is_busy
         self._due_ns = ns_from_s(PRUNE_S)
+        self._retry_s = FIRST_RETRY_S
 
     def receive(self, message: object) -> bool:
         """Handle a node's answer about the slots of a service. Returns False for all other messages."""
@@ -61,8 +65,17 @@ class Cleanup:
         if context.now_ns() < self._due_ns or self._is_busy() or self._images.is_busy or not is_complete:
             return
         self._due_ns = context.now_ns() + ns_from_s(PRUNE_S)
-        self._images.prune()
+        self._images.prune(then=self._retry_if_failed)
         self._storage.find_unused(table.here, context.name, context.send)
+
+    def _retry_if_failed(self, result: CallResult[None]) -> None:
+        if not result.problem:
+            self._retry_s = FIRST_RETRY_S
+            return
+        if result.problem != "away":
+            self._context.log.warning("engine cannot be cleaned up reason=%s", result.reason)
+        self._run_within(self._retry_s)
+        self._retry_s = min(2 * self._retry_s, PRUNE_S)
 
     def _run_within(self, delay_s: float) -> None:
         self._due_ns = min(self._due_ns, self._context.now_ns() + ns_from_s(delay_s))

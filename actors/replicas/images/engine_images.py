@@ -142,18 +142,12 @@ class EngineImages:
         is_looking = len(self.pulls.list_images()) > len(self.pulls.list_downloads())
         return is_looking or bool(self._calls.count("image")) or self.sources.copies.is_busy
 
-    def prune(self) -> None:
-        """Remove the images that no replica needs."""
-        context = self._context
-
-        def done(result: CallResult[None]) -> None:
-            if result.problem == "refused":
-                context.log.warning("engine cannot be cleaned up reason=%s", result.reason)
-
-        needed = self.keeper.needed(context.now_ns()).union(self._uploads.list_needed(), self.pulls.list_images())
+    def prune(self, then: Callable[[CallResult[None]], None]) -> None:
+        """Remove the images and networks that no replica needs."""
+        needed = self.keeper.needed(self._context.now_ns()).union(self._uploads.list_needed(), self.pulls.list_images())
         self._uploads.forget_others(needed)
         self._inventory.forget_others(needed)
-        self._calls.run(Runtime.prune, needed, lane="image", then=done)
+        self._calls.run(Runtime.prune, needed, lane="image", then=then)
 
     def list_statuses(self, assigned: RunReplicas) -> tuple[ImageStatus, ...]:
         """List what the leader should know about the images on a node."""

@@ -121,7 +121,7 @@ class ProcessCommand:
     def signal(self, name: str) -> None:
         """Send a signal to the command, or to what currently has the terminal."""
         group = self._process.pid if self._terminal is None else os.tcgetpgrp(self._terminal)
-        os.killpg(group, signal_number(name))
+        os.killpg(group, signal_number(name or "SIGTERM"))
 
     def close(self) -> None:
         for stream in self._streams:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..rules import Rules
+from ..services.temporary import as_deployment
 from ..tables.kept_settings import complete_stack
 from ..tables.volume_places import anonymous_places
 from ..values import commands as c
@@ -38,6 +39,8 @@ def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ..
             if taken is not None:
                 raise _refused(f"{taken}, which does not belong to stack {name}")
             _check_dns_names(tables, command)
+        case c.CreateTemporaryService() if command.spec is not None:
+            check_owner(tables, as_deployment(tables, command), stacks)
         case c.RecordNotes(name=name) if name in stacks:
             pass
         case c.RollBackStack(name=name) | c.RestoreRelease(stack=name, service="") if name in stacks:

@@ -21,7 +21,7 @@ from ..services.updates import order_of, policy_of
 from ..specs.networking import KnownStack, StackNetworking
 from ..specs.older_updates.shared_databases import stop_database_first
 from ..specs.replacements import Replacement
-from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, wanted_runtime
+from ..specs.service import Reservations, ServiceSpec, UpdatePolicy, is_temporary, wanted_runtime
 from ..tables import exit_history
 from ..tables.cluster_tables import ClusterTables
 from ..tables.exit_history import Exit, Past
@@ -438,5 +438,6 @@ class ServiceQueries:
 
 
 def _stack(name: str, services: Sequence[Service]) -> StackRecord:
-    records = tuple([service.record() for service in services])
-    return StackRecord(name=name, version=version_of_stack(services), services=records)
+    members = tuple([service.record() for service in services if not is_temporary(service.spec)])
+    temporary = tuple([service.record() for service in services if is_temporary(service.spec)])
+    return StackRecord(name=name, version=version_of_stack(services), services=members, temporary=temporary)

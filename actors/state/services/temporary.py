@@ -5,16 +5,18 @@ from __future__ import annotations
 
 import msgspec
 
-from ..access import admin_changes
+from ..access import admin_changes, owners
+from ..rules import Rules
 from ..specs.containers import Healthcheck
 from ..specs.redaction import with_credentials_of
 from ..specs.service import TEMPLATE, TEMPORARY, RestartPolicy, ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables
+from ..tables.kept_settings import complete_stack
 from ..tables.services import Service
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused
-from . import commands as service_commands
+from . import commands as service_commands, stacks
 from .order.admitted import admit
 
 LONGEST_S = 86_400
@@ -29,25 +31,65 @@ _SAME = ("description", "placement", "priority", *[field for field in TEMPLATE i
 
 
 def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryService) -> Outcome:
-    """Create a temporary service. It belongs to the same stack as its source, and so shares that stack's networks and
-    volumes."""
-    source = tables.services.known(command.source)
+    """Create a temporary service. It has the stack of its source, and so shares that stack's networks and volumes."""
     if tables.services.find(command.name) is not None:
         raise Refused("exists", f"there is a service {command.name} already; try again")
-    if source.spec.cluster is not None:
-        raise Refused("invalid", f"the replicas of {command.source} are nodes of a cluster; choose another service")
+    if command.spec is not None:
+        return _create_from_file(tables, change, command)
+    source = tables.services.known(command.source)
     spec = _change_source_spec(source.spec, command)
     if spec != source.spec:
         _check_as_deployment(tables, change, source, spec)
         spec = with_credentials_of(spec, source.spec, tables.rules)
+    spec = _spec_for_command(tables, source.name, spec, has_replicas=bool(source.placed))
     service = tables.add_service(command.name)
     service.stack, service.declared_volumes = source.stack, source.declared_volumes
-    service_commands.set_spec(tables, change, service, spec_beside(source.name, spec))
+    service_commands.set_spec(tables, change, service, spec)
     admit(tables, service, service.template)
     image = dict((source.kept_image, *source.images)).get(source.template)
     if image and not command.image:
         service.pin(service.template, image)
     return Outcome(services=True, version=service.version)
+
+
+def _create_from_file(tables: ClusterTables, change: Change, command: c.CreateTemporaryService) -> Outcome:
+    deployment = complete_stack(tables, as_deployment(tables, command))
+    stacks.check_deployment(tables, tables.services.of_stack(command.stack), deployment)
+    [(_, spec)] = deployment.services
+    spec = _spec_for_command(tables, command.source, _change_source_spec(spec, command), has_replicas=False)
+    owners.record(tables, command.stack, [spec])
+    service = tables.add_service(command.name)
+    service.stack = command.stack
+    service_commands.set_spec(tables, change, service, spec)
+    admit(tables, service, service.template)
+    return Outcome(services=True, version=service.version)
+
+
+def as_deployment(tables: ClusterTables, command: c.CreateTemporaryService) -> c.PutStack:
+    """Return the deployment that would add the source of a command from a file. The same checks apply to both."""
+    assert command.spec is not None
+    unpublished = msgspec.structs.replace(command.spec, ports=(), domains=())
+    others = [service.name for service in tables.services.of_stack(command.stack) if service.name != command.source]
+    return c.PutStack(name=command.stack, services=((command.source, unpublished),), keeps=tuple(others))
+
+
+def _spec_for_command(tables: ClusterTables, name: str, source: ServiceSpec, *, has_replicas: bool) -> ServiceSpec:
+    """Build the spec of a temporary service for a user. Its stop settings apply to the command."""
+    if source.cluster is not None:
+        raise Refused("invalid", f"the replicas of {name} are nodes of a cluster; choose another service")
+    spec = spec_beside(name, source)
+    if tables.rules < Rules.COMMANDS_ARE_LIKE_THEIR_SERVICE:
+        return spec
+    # Some programs fail if their own name has no address, and only the replicas of the source have one for it.
+    is_unresolved = source.hostname and "{{" not in source.hostname and not (has_replicas or source.network_mode)
+    own_address = (f"{source.hostname}:127.0.1.1",) if is_unresolved else ()
+    return msgspec.structs.replace(
+        spec,
+        hostname=source.hostname,
+        extra_hosts=(*source.extra_hosts, *own_address),
+        stop_signal=source.stop_signal,
+        stop_grace_period_s=source.stop_grace_period_s,
+    )
 
 
 def _change_source_spec(spec: ServiceSpec, command: c.CreateTemporaryService) -> ServiceSpec:

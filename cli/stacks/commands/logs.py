@@ -94,7 +94,7 @@ def logs(
         period = {"tail": tail, "since": since, "until": until, "search": grep, "errors": errors or None}
         _print_requests(client, selection, period, follow=follow, is_json=is_json)
         return
-    matches = selection.resolve(client)
+    matches = selection.resolve(client, "harmless")
     _point_out_misread_options(selection, matches, follow=follow, previous=previous)
     is_project = _is_project(selection, matches)
     summary = LogSummary(default_tail=DEFAULT_TAIL if tail is None else None)
@@ -130,7 +130,7 @@ def _print_requests(client: Client, selection: Selection, query: Answer, *, foll
         query["tail"] = "all" if query["since"] or query["until"] or query["search"] else DEFAULT_TAIL
     query["follow"] = follow or None
     if selection.names:
-        matches = selection.resolve(client)
+        matches = selection.resolve(client, "harmless")
         sources = [(f"services/{service['name']}/requests", {"slot": slot}) for service, slot, _ in matches]
         if follow:  # The stream of an unknown service would end without a word.
             for unknown in [match.service for match in matches if match.service.keys() == {"name"}]:

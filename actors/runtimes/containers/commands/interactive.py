@@ -13,7 +13,7 @@ from ...channel_buffers import Part
 from ...channels.transfer import CannotRun, SocketStream, standard_output
 from ...interface import EngineRefused
 from ...reasons import signal_number
-from ..client.api import EngineApi, EngineFailure
+from ..client.api import EngineApi, EngineFailure, refusing
 from ..client.sdk_internals import close_attachment, take_buffered_bytes, unwrap_socket
 from .exit_codes import read_exit_code
 from .signals import send_to_exec
@@ -65,6 +65,9 @@ class ContainerCommand:
             client.exec_resize(self._id, height=rows, width=columns)
 
     def signal(self, name: str) -> None:
+        if not name:
+            with refusing(self._api) as client:
+                name = _read_image_config(client, self._container).get("StopSignal") or "SIGTERM"
         send_to_exec(self._api, self._container, self._id, signal_number(name), self._mark)
 
     def close(self) -> None:
@@ -73,10 +76,14 @@ class ContainerCommand:
             send_to_exec(self._api, self._container, self._id, signals.SIGKILL, self._mark)
 
 
+def _read_image_config(client: Any, container: str) -> dict[str, Any]:
+    return dict(client.inspect_image(client.inspect_container(container)["Image"])["Config"])
+
+
 def _with_entrypoint(client: Any, container: str, command: tuple[str, ...]) -> tuple[str, ...]:
     """Prepend the image's entrypoint to a command, or to the image's default command. Podman reports a single word as a
     string instead of a list."""
-    image = client.inspect_image(client.inspect_container(container)["Image"])["Config"]
+    image = _read_image_config(client, container)
     parts = (image.get("Entrypoint") or (), command or image.get("Cmd") or ())
     return tuple([word for part in parts for word in ([part] if isinstance(part, str) else part)])
 

@@ -1,0 +1,12 @@
+"""Names the services of one-off commands."""
+
+from __future__ import annotations
+
+from random import Random
+
+MAX_SOURCE_LENGTH = 180
+"""How much of a service's name the name of its temporary service keeps. Names have at most 200 characters."""
+
+
+def name_temporary_service(source: str, random: Random) -> str:
+    return f"{source[:MAX_SOURCE_LENGTH]}-run-{random.getrandbits(32):08x}"
