@@ -13,6 +13,7 @@ Result = TypeVar("Result")
 MAX_SILENCE_S = 120.0
 """Enough for an election, or for the restart of a server."""
 _FIRST_PAUSE_S, _PAUSE_SHARE = 0.03, 0.2
+_REST_FACTOR, _MAX_REST_S = 3, 1.5
 
 
 def poll(read: Callable[[], Result], timeout_s: float = math.inf, *, max_pause_s: float = 0.25) -> Iterator[Result]:
@@ -33,6 +34,12 @@ def poll(read: Callable[[], Result], timeout_s: float = math.inf, *, max_pause_s
         choose_pause_s=choose_pause_s,
         max_silence_s=MAX_SILENCE_S,
     )
+
+
+def choose_rest_s(answer_s: float) -> float:
+    """Return how long to leave the server alone after an answer that took this long. Otherwise, the questions about a
+    large change would slow that change down."""
+    return min(_REST_FACTOR * answer_s, _MAX_REST_S)
 
 
 def wait_until(is_done: Callable[[], bool], timeout_s: float = math.inf) -> bool:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from raftyard.actors.rollouts.waiting import versions_in
-from raftyard.api.calling.polling import poll
 from raftyard.api.calling.rollouts import read_rollout
 from raftyard.api.client import Client
 from raftyard.projects.ordering import WaitingLine, add_dependencies
@@ -16,6 +16,7 @@ from raftyard.projects.ordering import WaitingLine, add_dependencies
 from ..client.lookups import find_service
 from ..output.rollout import follow_services
 from ..output.screen import interruptible
+from .ordered_changes import change_in_order
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ServiceRollout, ServiceSummary
@@ -55,52 +56,39 @@ def start_services(client: Client, services: Sequence[ServiceSummary]) -> list[C
 def wait_until_running(client: Client, started: Sequence[Changed], timeout_s: float) -> int:
     """Wait for services that have been started. Returns the exit code."""
     by_name = {service["name"]: service for service in started}
-    return change_in_order(client, started, by_name.__getitem__, timeout_s)
+    return start_in_order(client, started, by_name.__getitem__, timeout_s)
 
 
 @interruptible("no longer waiting; the changes that were printed continue")
-def change_in_order(
+def start_in_order(
     client: Client, services: Sequence[Changed], change: Callable[[str], Changed], timeout_s: float
 ) -> int:
     """Call `change` for each service once its dependencies run or have failed, and wait for all of them. When the time
     is up, the remaining services are changed at once. Returns the exit code."""
     depends_on = {service["name"]: service["spec"].get("depends_on", ()) for service in services}
     needed = {name for names in depends_on.values() for name in names}
-    line = WaitingLine(depends_on)
-    awaited: dict[str, Changed] = {}
+    deadline_s = time.monotonic() + timeout_s
+    changed: dict[str, Changed] = {}
     troubled: list[Changed] = []
 
-    def change_ready() -> None:
-        while ready := line.take_ready():
-            for name in ready:
-                changed = change(name)
-                if _is_awaited(changed, is_needed=name in needed):
-                    awaited[name] = changed
-                else:
-                    line.finish(name)
+    def begin(name: str) -> None:
+        changed[name] = change(name)
 
-    def read_verdicts() -> list[ServiceRollout]:
-        return read_rollout(client, versions_in(awaited.values()), 0.0)["services"] if awaited else []
-
-    change_ready()
-    for verdicts in poll(read_verdicts, timeout_s, max_pause_s=0.1):
-        for verdict in [verdict for verdict in verdicts if verdict["name"] in awaited]:
-            service = awaited[verdict["name"]]
-            if verdict["state"] == "failed":
-                troubled.append(service)
-            elif not _is_running(service, verdict):
-                continue
-            del awaited[service["name"]]
-            line.finish(service["name"])
-        change_ready()
-        if not line:
-            break
-    while awaited:
-        name, service = awaited.popitem()
+    def has_ended(name: str) -> bool:
+        service = changed[name]
+        if not _is_awaited(service, is_needed=name in needed):
+            return True
+        verdicts = read_rollout(client, versions_in([service]), 0.0)["services"]
+        verdict = next(verdict for verdict in verdicts if verdict["name"] == name)
+        if _is_running(service, verdict):
+            return True
+        if verdict["state"] == "in-progress" and time.monotonic() < deadline_s:
+            return False
         troubled.append(service)
-        line.finish(name)
-        change_ready()
-    return follow_services(client, troubled, 0.0) if troubled else 0  # It says what has failed, or is late.
+        return True
+
+    change_in_order(depends_on, begin, has_ended)
+    return follow_services(client, troubled, max(0.0, deadline_s - time.monotonic())) if troubled else 0
 
 
 def _is_awaited(service: Changed, *, is_needed: bool) -> bool:

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.errors import NotFound, NotPermitted
-from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
-from raftyard.projects.ordering import find_dependents, run_in_order
+from raftyard.projects.ordering import find_dependents
 
 from ..errors import Failed
+from .ordered_changes import change_in_order
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ServiceSummary
@@ -25,33 +26,36 @@ MAX_OVERTIME_S = 60.0
 def stop_services(client: Client, services: Sequence[ServiceSummary], *, is_quiet: bool = False) -> list[str]:
     """Stop each service after its dependents. Returns the services whose end could not be confirmed."""
     by_name = {service["name"]: service for service in services}
+    deadlines_s: dict[str, float] = {}
     unconfirmed = []
 
-    def stop_service(name: str) -> None:
-        service = by_name[name]
-        # Leaving and temporary services are removed by themselves. A stack's token cannot tell that they were its own.
-        is_passing = service.get("is_leaving") or find_source(service)
-        with suppress(*(NotFound, NotPermitted) if is_passing else (NotFound,)):
-            if not _stop_and_wait(client, service):
-                unconfirmed.append(name)
-                return
-        if not is_quiet:
+    def begin(name: str) -> None:
+        with _unless_gone(by_name[name]):
+            client.ask("POST", f"services/{name}/stop")
+        deadlines_s[name] = time.monotonic() + by_name[name]["spec"].get("stop_grace_period_s", 0) + MAX_OVERTIME_S
+
+    def has_ended(name: str) -> bool:
+        tasks = []
+        with _unless_gone(by_name[name]):
+            tasks = client.all(f"services/{name}/tasks")["results"]
+        if not all(task.get("is_unknown") for task in tasks) and time.monotonic() < deadlines_s[name]:
+            return False
+        if tasks:
+            unconfirmed.append(name)
+        elif not is_quiet:
             click.echo(f"{name} stopped")
+        return True
 
     depends_on = {name: service["spec"].get("depends_on", ()) for name, service in by_name.items()}
-    run_in_order(find_dependents(depends_on), stop_service)
+    change_in_order(find_dependents(depends_on), begin, has_ended)
     return sorted(unconfirmed)
 
 
-def _stop_and_wait(client: Client, service: ServiceSummary) -> bool:
-    """Stop a service, and return whether its hosts have confirmed that."""
-    path = f"services/{service['name']}"
-    client.ask("POST", f"{path}/stop")
-    timeout_s = service["spec"].get("stop_grace_period_s", 0) + MAX_OVERTIME_S
-    for tasks in poll(lambda: client.all(f"{path}/tasks")["results"], timeout_s):
-        if all(task.get("is_unknown") for task in tasks):
-            break
-    return not tasks
+def _unless_gone(service: ServiceSummary) -> AbstractContextManager[None]:
+    """Ignore that a service has been removed, as leaving and temporary ones are by themselves. A stack's token is then
+    told that the service is not its own."""
+    is_passing = service.get("is_leaving") or find_source(service)
+    return suppress(NotFound, NotPermitted) if is_passing else suppress(NotFound)
 
 
 def find_source(service: ServiceSummary) -> str:

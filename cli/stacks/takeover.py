@@ -32,8 +32,9 @@ from raftyard.actors.state.specs.taken_over import BEHIND_PROXY
 from raftyard.actors.state.specs.volumes import name_of
 from raftyard.api.calling.polling import poll, wait_until
 from raftyard.api.client import Client
-from raftyard.projects.docker_networks import leave_to_docker, uses_docker_networks
+from raftyard.projects.docker_networks import leave_to_docker
 from raftyard.projects.local_engine import LocalEngine
+from raftyard.projects.server_facts import uses_docker_networks
 
 from ..client.lookups import find_stack
 from ..errors import Failed

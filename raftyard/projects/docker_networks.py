@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from raftyard.actors.parsing.compose.like_compose import read_docker_networks
@@ -12,7 +12,7 @@ from raftyard.actors.projects.services import read_specs
 from raftyard.actors.state.specs.taken_over import why_needs_our_networks
 from raftyard.api.client import Client
 
-from .server_facts import describe_host
+from .server_facts import describe_host, uses_docker_networks
 
 
 def leave_to_docker(host: ServerHost, stack: str, document: dict[str, Any]) -> str:
@@ -39,12 +39,3 @@ def extend_networks(client: Client, document: dict[str, Any], deployed: Mapping[
         return
     if uses_docker_networks(deployed.values()) and not describe_host(client).is_alone:
         document["x-raftyard"] = {**ours, "docker_networks": False}
-
-
-def uses_docker_networks(services: Iterable[Mapping[str, Any]]) -> bool:
-    """Check whether these services, as the server describes them, have Docker's networks."""
-    return any(_read_taken_over(service).get("networks") for service in services)
-
-
-def _read_taken_over(service: Mapping[str, Any]) -> Mapping[str, Any]:
-    return service["spec"].get("placement", {}).get("taken_over") or {}

@@ -8,6 +8,7 @@ from shlex import quote
 
 from ...responses import ProblemView
 from ...state.admission.halts import Halt, HaltKind
+from ...state.admission.starts import HaltSearch
 from ...state.machine import ClusterState
 from ...state.tables.services import Service
 from ..kinds import problem
@@ -61,17 +62,18 @@ def list_held_services(state: ClusterState, known: list[ProblemView]) -> Iterato
     """List the services that wait for a halted one. If that has a problem among the `known` ones, they get its
     command."""
     commands = {view["service"]: view["command"] for view in known}
+    search = state.begin_halt_search()
     for service in state.service_table().unsettled():
         if not (service.spec.depends_on or service.awaits_backup):
             continue
-        if found := _describe_outage(state, service, commands) or _describe_hold(state, service, commands):
+        if found := _describe_outage(search, service, commands) or _describe_hold(search, service, commands):
             yield found
 
 
-def _describe_outage(state: ClusterState, service: Service, commands: dict[str, str]) -> ProblemView | None:
+def _describe_outage(search: HaltSearch, service: Service, commands: dict[str, str]) -> ProblemView | None:
     """Report a service that is down because a job has failed."""
     is_down = not (service.spec.is_job or service.placed) and service.replicas > 0
-    halt = state.find_start_halt(service.name) if is_down else None
+    halt = search.find_start_cause(service) if is_down else None
     if halt is None or not halt.is_job or halt.kind != "failed":
         return None
     found = problem("held-by-job", service=service.name, job=halt.service)
@@ -80,11 +82,11 @@ def _describe_outage(state: ClusterState, service: Service, commands: dict[str, 
     return found
 
 
-def _describe_hold(state: ClusterState, service: Service, commands: dict[str, str]) -> ProblemView | None:
+def _describe_hold(search: HaltSearch, service: Service, commands: dict[str, str]) -> ProblemView | None:
     """Report a new version that cannot start, unless its service has a problem already."""
     if not service.awaits_admission or service.is_stopped or not service.spec.replicas or service.name in commands:
         return None
-    halt = state.find_halt(service.name)
+    halt = search.find_cause(service)
     if halt is None or halt.service == service.name:
         return None
     found = describe_halt(service, halt)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from typing import Literal, NamedTuple
 
 from ..services.dependencies import never_completes
@@ -10,7 +11,7 @@ from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.notices import list_broken_checks
 from ..tables.services import Service, has_failed
-from .waits import BACKUPS
+from .waits import BACKUPS, Prerequisite
 
 HaltKind = Literal[
     "failed", "paused", "rolled-back", "stopped", "scaled-to-zero", "missing", "endless", "broken-check", "no-backup"
@@ -25,6 +26,36 @@ class Halt(NamedTuple):
     service: str
     kind: HaltKind
     is_job: bool = False
+
+
+KnownHalts = dict[Prerequisite, Halt | None]
+"""Where earlier searches of the same kind have led, in the same state."""
+
+
+def follow_waits(
+    tables: ClusterTables,
+    waits: Iterable[Prerequisite],
+    list_further: Callable[[Service], Iterable[Prerequisite]],
+    known: KnownHalts,
+) -> Halt | None:
+    """Follow these waits, and the further waits of their services, to the nearest service that cannot move. With a
+    shared `known`, the searches for all services of a chain together take linear time."""
+    reached_from: dict[Prerequisite, Prerequisite | None] = {wait: None for wait in waits if wait.service}
+    line = [*reached_from]
+    for wait in line:
+        halt = known[wait] if wait in known else find_halt(tables, wait.service, wait.condition)
+        if halt is not None:
+            step: Prerequisite | None = wait
+            while step is not None:
+                known[step] = halt
+                step = reached_from[step]
+            return halt
+        for further in () if wait in known else list_further(tables.services.known(wait.service)):
+            if further.service and further not in reached_from:
+                reached_from[further] = wait
+                line.append(further)
+    known.update(dict.fromkeys(line))
+    return None
 
 
 def find_halt(tables: ClusterTables, name: str, condition: str) -> Halt | None:

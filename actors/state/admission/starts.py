@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import chain
 
 from ..services.dependencies import is_met
@@ -13,7 +13,7 @@ from ..tables.services import Service, list_jobs
 from ..tables.versions import is_unproven
 from ..values.task_states import TaskState
 from .gate import is_in_way_of_step, waits_for
-from .halts import Halt, find_halt
+from .halts import Halt, KnownHalts, follow_waits
 from .needs import is_forgiven, search_halt
 from .waits import Met, Prerequisite, await_condition, is_admitted, take_first_stage
 
@@ -39,24 +39,30 @@ def _had_ended(service: Service) -> bool:
     return any(end.state in (TaskState.COMPLETE, TaskState.FAILED) for end in ends)
 
 
-def find_cause(tables: ClusterTables, service: Service) -> Halt | None:
-    """Find the service that keeps this one waiting until a user acts. None if its waits can end by themselves."""
-    starting = waits_to_start(tables, service) if service.pending else ()
-    return search_halt(tables, chain(waits_for(tables, service), starting), forgives=True)
+class HaltSearch:
+    """Finds the services that keep others waiting until a user acts. It remembers its results, so it is only valid
+    until the state changes."""
 
+    def __init__(self, tables: ClusterTables) -> None:
+        self._tables = tables
+        self._of_versions: KnownHalts = {}
+        self._of_starts: KnownHalts = {}
 
-def find_start_cause(tables: ClusterTables, service: Service) -> Halt | None:
-    """Like `find_cause`, for replicas of any version. A dependency whose admitted version is starting is no cause."""
-    line = [service]
-    for waiting in line:
-        for wait in filter(lambda wait: wait.service, waits_to_start(tables, waiting)):
-            other = tables.services.find(wait.service)
-            halt = find_halt(tables, wait.service, wait.condition)
-            if halt is not None or other is None:
-                return halt
-            if other.pending and all(other is not known for known in line):
-                line.append(other)
-    return None if service.admitted else find_cause(tables, service)
+    def find_cause(self, service: Service) -> Halt | None:
+        """Find the service that keeps this one waiting. None if its waits can end by themselves."""
+        starting = waits_to_start(self._tables, service) if service.pending else ()
+        waits = chain(waits_for(self._tables, service), starting)
+        return search_halt(self._tables, waits, forgives=True, known=self._of_versions)
+
+    def find_start_cause(self, service: Service) -> Halt | None:
+        """Like `find_cause`, for replicas of any version. A dependency whose admitted version is starting is no
+        cause."""
+
+        def list_further(other: Service) -> Iterable[Prerequisite]:
+            return waits_to_start(self._tables, other) if other.pending else ()
+
+        halt = follow_waits(self._tables, waits_to_start(self._tables, service), list_further, self._of_starts)
+        return halt or (None if service.admitted else self.find_cause(service))
 
 
 def _list_start_order(tables: ClusterTables, service: Service) -> Iterator[Prerequisite]:

@@ -250,13 +250,8 @@ class ServiceQueries:
         found = self._tables.services.find(service)
         return found is not None and any(gate.waits_for(self._tables, found, met))
 
-    def find_halt(self, service: str) -> Halt | None:
-        """Find the service that keeps this one waiting until a user acts."""
-        return starts.find_cause(self._tables, self._tables.services.known(service))
-
-    def find_start_halt(self, service: str) -> Halt | None:
-        """Find the service that keeps all replicas of this one from starting, whatever their version."""
-        return starts.find_start_cause(self._tables, self._tables.services.known(service))
+    def begin_halt_search(self) -> starts.HaltSearch:
+        return starts.HaltSearch(self._tables)
 
     def list_ignored_halts(self, service: str) -> list[Halt]:
         """List the failures that a service has not waited for, because its deployment has left them out."""

@@ -26,5 +26,6 @@ def test_a_release_whose_required_backup_has_failed_keeps_waiting():
     state = restore("recorded_required_backup.base64")
     record = state.volumes.backups()["shop_data"]
     assert (record.failed_for_release, record.newest.follows_restore) == (True, True)
-    assert (state.backup_waits, state.find_halt("shop_web").kind) == ({}, "no-backup")
+    halt = state.begin_halt_search().find_cause(state.service_table().known("shop_web"))
+    assert (state.backup_waits, halt.kind) == ({}, "no-backup")
     state.check()

@@ -227,7 +227,8 @@ def test_a_backup_on_a_host_whose_engine_is_away_fails_the_release(shop: Shop) -
     shop.run(2)
     shop.engine.faults = EngineFaults(is_away=True)
     shop.until(lambda: not shop.state().backup_waits, 120, step_s=1)
-    assert shop.state().find_halt("shop_web").kind == "no-backup"
+    state = shop.state()
+    assert state.begin_halt_search().find_cause(state.service_table().known("shop_web")).kind == "no-backup"
 
 
 @pytest.mark.slow

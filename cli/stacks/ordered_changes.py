@@ -1,0 +1,38 @@
+"""Changes services in the order of their dependencies, and waits for each change."""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
+
+from raftyard.api.calling.polling import choose_rest_s, poll
+from raftyard.projects.ordering import WaitingLine
+
+MIN_PAUSE_S, MAX_PAUSE_S = 0.01, 0.25
+PAUSE_SHARE = 0.05
+"""The pause between two questions is this fraction of the time without progress."""
+
+
+def change_in_order(
+    waits_for: Mapping[str, Collection[str]], begin: Callable[[str], None], has_ended: Callable[[str], bool]
+) -> None:
+    """Begin the change of each key of `waits_for`, once the changes of all keys that it waits for have ended. However
+    many are in progress, the server only gets one question at a time."""
+    line = WaitingLine(waits_for)
+    in_progress: deque[str] = deque()
+    progressed_s = time.monotonic()
+    while line:
+        for name in line.take_ready():
+            begin(name)
+            in_progress.append(name)
+        name, asked_s = in_progress.popleft(), time.monotonic()
+        if next(poll(partial(has_ended, name))):  # This sits out an election.
+            line.finish(name)
+            progressed_s = time.monotonic()
+            continue
+        in_progress.append(name)
+        now_s = time.monotonic()
+        pause_s = max(MIN_PAUSE_S, (now_s - progressed_s) * PAUSE_SHARE, choose_rest_s(now_s - asked_s))
+        time.sleep(min(pause_s, MAX_PAUSE_S))
