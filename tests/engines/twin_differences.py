@@ -52,11 +52,6 @@ def recreate_at_takeover(steps: list[TwinStep]) -> str:
     return "--force-recreate" if is_takeover else ""
 
 
-def enable_all_profiles(step: TwinStep) -> str:
-    """Return the option with which Compose removes as much as Raftyard does."""
-    return "--profile *" if step.verb == "down" else ""
-
-
 def accept_pruned_volumes(project: str, before: Sight, after: Sight) -> list[str]:
     """Return the commands with which a user agrees to start without the volumes that a prune has deleted."""
     pruned = [name for name in before.volumes if name not in after.volumes]
@@ -130,7 +125,6 @@ def name_order(step_number: int) -> str:
 OTHER_COMMANDS = [
     IntendedDifference("stacks.md", "later deployments keep the number that you have set", write_override),
     IntendedDifference("from-docker.md", "It stops Compose's containers, and starts new ones", recreate_at_takeover),
-    IntendedDifference("from-docker.md", "`down` always removes the services of all profiles", enable_all_profiles),
     IntendedDifference("volumes.md", "or agree to start without the data", accept_pruned_volumes),
     IntendedDifference("how-up-decides.md", "stop the service with the edited settings", stop_outdated_services),
 ]

@@ -10,6 +10,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+from subprocess import PIPE
 
 import docker
 from twin_differences import (
@@ -17,7 +18,6 @@ from twin_differences import (
     Mismatch,
     SequenceMoment,
     accept_pruned_volumes,
-    enable_all_profiles,
     is_still_needed,
     name_order,
     recreate_at_takeover,
@@ -33,8 +33,14 @@ SETTLING_S = 30
 """How long the sides may differ after their commands have returned."""
 _FAILURE_CODES = (1, 2)
 """A failed release and an invalid file. A mistake must not last until the time limit."""
-_WAIT = f"--wait --timeout {PATIENCE_S}"
-_OUR_OPTIONS = {"up": f"--yes {_WAIT}", "down": "--yes", "stop": "", "start": _WAIT, "restart": _WAIT, "scale": _WAIT}
+_LIMIT = f"--timeout {PATIENCE_S}"
+_OUR_OPTIONS = {
+    "up": f"--yes {_LIMIT}",
+    "down": "--yes",
+    "start": _LIMIT,
+    "restart": _LIMIT,
+    "scale": f"--wait {_LIMIT}",
+}
 _THEIR_OPTIONS = {"up": "--detach --remove-orphans"}
 """With these options, the manual calls the commands equivalent."""
 
@@ -52,6 +58,7 @@ class SequenceSide(TwinProject):
         """What was there after the previous step."""
         self._files: dict[str, str] = {}
         (folder / "migrations").mkdir()
+        (folder / "uploads").mkdir()
 
     def save(self, files: dict[str, str]) -> None:
         """Like an editor, this leaves unchanged files alone."""
@@ -109,15 +116,20 @@ class SequencePlayer:
         self._threads.shutdown()
 
     def _run_on_both_sides(self, step: TwinStep) -> None:
-        """Run a command, and check that it succeeds or fails on both sides."""
+        """Run a command, and check that it succeeds or fails on both sides. One in a container must also have the same
+        output and exit code."""
         their_command = our_command = f"docker compose {step.command}"
         if step.program == "both":
             options = f"{_THEIR_OPTIONS.get(step.verb, '')} {recreate_at_takeover(self._steps)}"
-            their_command = f"docker compose {enable_all_profiles(step)} {step.command} {options}"
-            our_command = f"raftyard {step.command} {_OUR_OPTIONS[step.verb]}"
-        theirs, ours = self._theirs.start(their_command), self._ours.start(our_command)
-        our_output, their_output = ours.communicate()[0], theirs.communicate()[0]
+            their_command = f"docker compose {step.command} {options}"
+            our_command = f"raftyard {step.command} {_OUR_OPTIONS.get(step.verb, '')}"
+        theirs, ours = self._theirs.start(their_command, stderr=PIPE), self._ours.start(our_command, stderr=PIPE)
+        our_streams, their_streams = ours.communicate(), theirs.communicate()
+        our_output, their_output = "".join(our_streams), "".join(their_streams)
         print(our_output, end="")
+        if step.verb in ("run", "exec"):
+            assert (ours.returncode, our_streams[0]) == (theirs.returncode, their_streams[0]), their_output
+            return
         assert bool(theirs.returncode) == step.fails, f"{their_command}: {theirs.returncode}\n{their_output}"
         our_codes = _FAILURE_CODES if step.fails else (0,)
         assert ours.returncode in our_codes, f"{our_command}: {ours.returncode}\n{our_output}"

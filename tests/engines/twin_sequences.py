@@ -16,6 +16,8 @@ from twin_shop import RELEASES, ShopService, TwinShop
 MIN_STEPS = 6
 """A sequence ends with the episode that reaches this number of commands."""
 PRUNES = ("container prune --force", "volume prune --force", *["system prune --force --volumes"] * 2)
+PROBE = "sh -c 'echo $RELEASE $MODE; cat /etc/site.conf /run/secrets/key; ls /data; touch /uploads/probed; exit {}'"
+"""A one-off command, which shows what its container has."""
 EXTRA_MOUNTS = ("/cache", "./uploads:/uploads")
 
 
@@ -52,6 +54,7 @@ def _draw_shop(random: Random, image: str) -> TwinShop:
     """Return a site with a database, and usually a migration. Edits add the other roles."""
     restart = random.choice(["", "always", "unless-stopped"])
     site = ShopService("site", depends_on=["db"], restart=restart, has_settings=random.random() < 0.7)
+    site.has_secret = random.random() < 0.3
     site.tag = random.choice(["1", "latest"])
     services = {"web": site, "db": ShopService("database", volume="data", restart=restart)}
     if random.random() < 0.6:
@@ -89,7 +92,10 @@ class _SequenceUser:
             self._stop_for_a_while: 3,
             self._take_down: 2,
             self._scale: 2,
-            self._use_a_profile: 2,
+            self._use_a_profile: 3,
+            self._run_a_command: 3,
+            self._work_in_a_container: 2,
+            self._restart_with_new_secret: 1,
             self._clean_up: 2,
         }
         self._choose_weighted(episodes)()
@@ -146,9 +152,7 @@ class _SequenceUser:
             self._release()
 
     def _take_down(self) -> None:
-        self._type(self._random.choice(["down", "down --volumes"]))
-        for service in self._shop.services.values():
-            service.scaled_to = None
+        self._remove_project(self._random.choice(["down", "down --volumes"]))
         self._random.choice([self._up, self._release, self._clean_up])()
 
     def _scale(self) -> None:
@@ -165,14 +169,47 @@ class _SequenceUser:
             "tool": ShopService("tool", depends_on=[self._shop.find_name("database")]),
             "import": ShopService("import", extra_mounts=["./uploads:/uploads"]),
         }
-        command = self._random.choice(["--profile tool up", "up tool", "up import", "up import"])
+        runs = ["run --rm -T import", f"run --rm -T tool {PROBE.format(0)}"]
+        command = self._random.choice(["--profile tool up", "up tool", "up import", *runs])
+        if command in runs:
+            self._deploy_waiting_edits()
         name = "tool" if "tool" in command else "import"
         if name not in self._shop.services:
             self._shop.services[name] = services[name]
             self._edits.append(f"add {name}")
         self._type(command)
+        if self._random.random() < 0.4:
+            self._take_down()
+            return
         for later in self._random.choice([[], ["restart"], ["stop", "start"]]):
             self._type(later)
+
+    def _run_a_command(self) -> None:
+        self._deploy_waiting_edits()  # Compose's `run` would use them.
+        before = self._random.choice(["", "", "stop", "down"])
+        if before == "stop":
+            self._type("stop")
+        elif before:
+            self._remove_project("down")
+        option = self._random.choice(["", "", "--no-deps "])
+        self._type(f"run --rm -T {option}{self._choose_server()} {PROBE.format(self._random.choice([0, 3]))}")
+        if before:
+            self._up()
+
+    def _work_in_a_container(self) -> None:
+        self._up()
+        name = self._choose_server()
+        commands = [f"exec -T {name} {PROBE.format(4)}", f"cp site.conf {name}:/tmp/", f"cp {name}:/etc/group uploads"]
+        for command in self._random.sample(commands, 2):
+            self._type(command)
+
+    def _restart_with_new_secret(self) -> None:
+        site = self._shop.find_name("site")
+        self._shop.services[site].has_secret = True
+        self._up()
+        self._shop.secret += 1
+        self._edits.append("edit the secret")
+        self._type(self._random.choice(["restart", f"restart {site}"]))
 
     def _clean_up(self) -> None:
         """`up` follows, because Compose cannot start what has no container."""
@@ -329,6 +366,11 @@ class _SequenceUser:
     def _up(self) -> None:
         self._type("up")
         self._is_deployed = True
+
+    def _remove_project(self, command: str) -> None:
+        self._type(command)
+        for service in self._shop.services.values():
+            service.scaled_to = None
 
     def _deploy_waiting_edits(self) -> None:
         if self._edits or not self._is_deployed:

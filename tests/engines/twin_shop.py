@@ -15,8 +15,8 @@ REPORT = "/run/www/index.html"
 """Where a server writes what it has read at its start. It is in a tmpfs, so no earlier start can have written it."""
 
 _SERVE = (
-    "mkdir /run/www; {{ echo {role} revision=$0 release=$RELEASE mode=$MODE $(cat {reads} /dev/null); }} >/run/report; "
-    "{listen} mv /run/report " + REPORT + "; exec sleep 1d"
+    "{{ echo {role} revision=$0 release=$RELEASE mode=$MODE $(cat {reads} /dev/null); }} >/run/www/report; "
+    "{listen} mv /run/www/report " + REPORT + "; exec sleep 1d"
 )
 _MIGRATE = "cd /app/migrations && ! test -e broken && mkdir -p /data/schema && cp * /data/schema"
 """Like a real migration, it can be repeated without harm."""
@@ -45,6 +45,7 @@ class ShopService:
     """The number that a command has set since the last `down`."""
     restart: str = ""
     has_settings: bool = False
+    has_secret: bool = False
     is_misspelled: bool = False
     """Whether its command names a program that does not exist."""
 
@@ -56,6 +57,7 @@ class TwinShop:
     mounts_root: bool
     """Whether jobs mount the whole project, instead of the directory with the migrations."""
     settings: int = 1
+    secret: int = 1
     migrations: list[str] = field(default_factory=lambda: ["m1"])
 
     def list_names(self, *roles: str) -> list[str]:
@@ -73,12 +75,14 @@ class TwinShop:
             "services": {name: self._render_service(name) for name in self.services},
             "networks": {network: {} for service in services for network in service.networks},
             "volumes": {service.volume: {} for service in services if service.volume},
+            "secrets": {"key": {"file": "./key.txt"} for service in services if service.has_secret},
         }
         variables = [f"MODE_{name.upper()}={service.mode}\n" for name, service in self.services.items()]
         files = {
             "compose.yaml": yaml.safe_dump(document, width=200),
             ".env": "".join(variables),
             "site.conf": f"settings={self.settings}\n",
+            "key.txt": f"key={self.secret}\n",
         }
         return files | {f"migrations/{name}": f"{name}\n" for name in self.migrations}
 
@@ -89,13 +93,14 @@ class TwinShop:
             "image": f"{self.image}:{service.tag}",
             "command": [shell, "-c", self._render_script(name).replace("$", "$$"), str(service.revision)],
             "init": not service.is_misspelled,  # An init process would start, and only fail afterwards.
-            "tmpfs": ["/run"],
+            "tmpfs": ["/run/www"],
             "dns": ["127.0.0.1"],  # No name server is asked for the names in other networks.
             "environment": {"MODE": f"${{MODE_{name.upper()}}}"},
             "volumes": self._list_mounts(service),
             "networks": list(service.networks),
             "depends_on": {other: {"condition": self._choose_condition(other)} for other in service.depends_on},
             "restart": service.restart,
+            "secrets": ["key"] if service.has_secret else [],
         }
         if service.role == "site":
             keys["ports"] = ["127.0.0.1:${WEB_PORT}:80"]
@@ -116,6 +121,8 @@ class TwinShop:
         reads = []
         if service.has_settings:
             reads.append("/etc/site.conf")
+        if service.has_secret:
+            reads.append("/run/secrets/key")
         if service.volume and set(service.depends_on) & set(self.list_names("job")):
             reads.append("/data/schema/*")
         listen = "" if service.role == "worker" else "httpd -h /run/www;"
