@@ -75,7 +75,7 @@ class TwinShop:
             "services": {name: self._render_service(name) for name in self.services},
             "networks": {network: {} for service in services for network in service.networks},
             "volumes": {service.volume: {} for service in services if service.volume},
-            "secrets": {"key": {"file": "./key.txt"} for service in services if service.has_secret},
+            "secrets": {"key": {"file": "./key.txt"}},
         }
         variables = [f"MODE_{name.upper()}={service.mode}\n" for name, service in self.services.items()]
         files = {

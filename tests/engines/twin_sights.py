@@ -18,6 +18,8 @@ _LABEL = "com.docker.compose."
 _ASK = (
     r"""for name; do echo $name $(printf 'GET / HTTP/1.0\r\n\r\n' | timeout 1 nc $name 80 | tail -n 1) & done; wait"""
 )
+_SECRETS = "/run/secrets"
+"""Raftyard keeps its copies of secrets in a volume. The report shows their content."""
 OWN_FILES = "/tmp"
 """A place outside of all volumes, which lasts as long as its container."""
 
@@ -105,7 +107,7 @@ def _read_replica(container: dict, project: str) -> SeenReplica:
     report = Path(f"{root}{REPORT}").read_text().strip()  # A job never writes one.
     sources = {OWN_FILES: "container"}
     for mount in container["Mounts"]:
-        if mount["RW"] and mount["Type"] != "tmpfs":
+        if mount["RW"] and mount["Type"] != "tmpfs" and mount["Destination"] != _SECRETS:
             sources[mount["Destination"]] = _name_source(mount, project)
     mounts = {place: SeenMount(source, _list_files(Path(f"{root}{place}"))) for place, source in sources.items()}
     return SeenReplica(container["Config"]["Labels"][f"{_LABEL}service"], pid, report, mounts)
