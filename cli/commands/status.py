@@ -108,8 +108,8 @@ def status(client: Client, selection: Selection) -> Status:
         services = client.all("services")["results"]
         if "selected" in answer and (others := _list_other_stacks(services, answer["selected"])):
             answer["other_stacks"] = others
-        if changed := selection.list_changed_files(client, answer.get("selected", services)):
-            answer["changed_files"] = changed
+        if copies := selection.find_old_copies(client, answer.get("selected", services)):
+            answer["changed_files"] = [line for old in copies for line in old.lines]
         if warnings := _check_firewall(client, services):
             answer["firewall"] = warnings
     click.get_current_context().meta[_LEVEL] = answer["health"]["level"]

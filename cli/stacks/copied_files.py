@@ -3,12 +3,10 @@ finds the files that have changed since they were deployed."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
-
-import click
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.compose.profiles import INACTIVE
@@ -42,41 +40,47 @@ def describe_copies(sources: Sources, stack: str, services: Collection[str]) -> 
     return "\n  ".join(map(printable, lines))
 
 
-def find_new_copies(
-    client: Client, sources: Sources, services: Sequence[ServiceSummary]
-) -> dict[str, Mapping[str, Any]]:
-    """Return a patch for each of these services whose files have changed, if Compose would have mounted these very
-    files. Another checkout may have other secrets, so its changes only get a warning. The result is empty outside a
-    project, or if its files cannot be read."""
-    patches: dict[str, Mapping[str, Any]] = {}
+class OldCopies(NamedTuple):
+    """The secrets and configs of a service whose files have changed."""
+
+    service: str
+    lines: list[str]
+    """What to tell the user about each file."""
+    patch: Mapping[str, Any] | None
+    """The change that renews them, if Compose would have mounted these very files. Another checkout of the project may
+    have other secrets."""
+
+
+def find_old_copies(client: Client, sources: Sources, services: Sequence[ServiceSummary]) -> list[OldCopies]:
+    """Compare these services with the project's files. The result is empty outside a project, or if its files cannot be
+    read."""
+    found: list[OldCopies] = []
+    names = dict.fromkeys([service["stack"] for service in services if service.get("stack")])
     # Commands have to work whatever state the project's files are in.
     with suppress(RaftyardError, WrongFile, OSError):
-        for name in dict.fromkeys([service["stack"] for service in services if service.get("stack")]):
+        for name in names if compose_files(sources) else ():
             stack = read_stack(client, name)
-            if compose_files(sources) and describes_stack(sources, stack):
-                patches |= _compare_files(client, sources, stack, services)
-    return patches
+            if describes_stack(sources, stack):
+                members = [service for service in services if service.get("stack") == name]
+                found += _compare_files(client, sources, stack, members)
+    return found
 
 
 def _compare_files(
     client: Client, sources: Sources, stack: StackDetail, services: Sequence[ServiceSummary]
-) -> dict[str, Mapping[str, Any]]:
-    names = tuple([service["name"].removeprefix(f"{stack['name']}_") for service in services])
+) -> Iterator[OldCopies]:
+    names = [service["name"].removeprefix(f"{stack['name']}_") for service in services]
     loaded = load(sources, stack["name"])
     if not set(loaded.document.get(INACTIVE, ())).isdisjoint(names):
         loaded = load(sources._replace(profiles=("*",)), stack["name"])
     is_original = stack.get("directory") == str(project_folder(sources)) and find_local_engine(client) is not None
-    patches: dict[str, Mapping[str, Any]] = {}
     for name, service in zip(names, services, strict=True):
         files = [file for file in loaded.copied if file.service == name]
-        changed = _select_changed(client, service, files, loaded.document)
-        if changed and is_original:
-            patches[service["name"]] = _write_patch(service, changed, loaded.document)
-            continue
-        for file in changed:
-            old = f"{_write_path(file, sources)} has changed, but {name} has the old copy"
-            click.echo(printable(f"raftyard: warning: {old}; deploy it with `raftyard up`"), err=True)
-    return patches
+        if changed := _select_changed(client, service, files, loaded.document):
+            advice = f"has changed, but {name} has the old copy; deploy it with `raftyard up`"
+            lines = [printable(f"{_write_path(file, sources)} {advice}") for file in changed]
+            patch = _write_patch(service, changed, loaded.document) if is_original else None
+            yield OldCopies(service["name"], lines, patch)
 
 
 def _write_patch(service: ServiceSummary, files: list[CopiedFile], document: Mapping[str, Any]) -> dict[str, Any]:

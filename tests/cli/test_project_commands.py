@@ -86,7 +86,9 @@ def test_stop_start_and_restart_leave_a_disabled_profile_alone(client: Client) -
     assert "shop_tool" in run("status --json")
 
 
-@pytest.mark.parametrize("command", ["--profile tools stop", "stop --profile *", "stop shop", "stop -p shop"])
+@pytest.mark.parametrize(
+    "command", ["--profile tools stop", "stop --profile *", "stop shop", "stop -p shop --profile tools"]
+)
 def test_a_profile_is_included_if_it_is_enabled_or_the_stack_is_named(client: Client, command: str) -> None:
     run("up --no-wait tool")
     assert "shop_tool stopped" in run(command)
@@ -96,6 +98,65 @@ def test_a_mistake_in_the_file_does_not_keep_a_project_from_stopping(client: Cli
     run("up --no-wait tool")
     Path("compose.yaml").write_text(SHOP.replace("nginx", "'${GONE:?}'"))
     assert run("stop").count(" stopped") == 3
+    for command in ("start", "restart", "down --volumes --yes"):
+        assert "add --profile '*'" in run(command, code=2)
+    assert run("start --profile *").count(" starts") == 3
+
+
+@pytest.mark.parametrize("other_file", ["", SHOP.replace("name: shop", "name: blog")], ids=["none", "another's"])
+def test_a_stack_that_is_named_without_its_file_is_meant_as_a_whole(
+    client: Client, other_file: str, monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    run("up --no-wait tool")
+    assert "shop_tool" not in run("stop -p shop")
+    monkeypatch.chdir(tmp_path_factory.mktemp("elsewhere"))
+    if other_file:
+        Path("compose.yaml").write_text(other_file)
+    assert "shop_tool stopped" in run("stop -p shop")
+
+
+def test_nothing_is_selected_if_all_profiles_are_disabled(client: Client) -> None:
+    Path("compose.yaml").write_text(SHOP.replace("{image", "{profiles: [a], image").replace(", profiles: [tools]", ""))
+    assert run("restart") == ""
+
+
+def test_down_keeps_the_services_of_a_disabled_profile(client: Client) -> None:
+    run("up tool")
+    assert "keeps the services of disabled profiles: shop_tool" in run("down --volumes --yes")
+    assert replicas(client) == {"shop_tool": 1}
+    assert "stack shop removed" in run("--profile * down")
+
+
+def test_start_and_restart_return_when_the_services_run(client: Client) -> None:
+    run("stop")
+    run("start")
+    assert [service["running"] for service in client.services()] == [2, 1]
+    assert run("restart") == "shop_db restarts, version 2\nshop_web restarts, version 2\n"
+    assert {task["version"] for task in client.all("tasks")["results"] if task["state"] == "RUNNING"} == {2}
+
+
+def test_a_service_that_does_not_start_fails_the_command_but_holds_up_no_restart(client: Client) -> None:
+    client.ask("PATCH", "services/shop_db", {"placement": {"constraints": ["node.labels.disk == ssd"]}})
+    printed = run("restart --timeout 0.2", code=5)
+    assert "shop_web restarts" in printed and "not ready" in printed
+
+
+def test_a_restart_includes_the_services_that_ask_for_it(client: Client) -> None:
+    Path("compose.yaml").write_text(SHOP.replace("[db]", "{db: {condition: service_started, restart: true}}"))
+    run("up")
+    assert [line.split()[0] for line in run("restart db").splitlines()] == ["shop_db", "shop_web"]
+
+
+def test_a_one_off_command_is_no_member_of_its_stack(client: Client) -> None:
+    name = client.ask("POST", "services/shop_web/temporary", {})["name"]
+    stack = client.ask("GET", "stacks/shop")
+    assert (stack["service_count"], [one["name"] for one in stack["temporary_services"]]) == (2, [name])
+    Path("compose.yaml").write_text(SHOP.replace("nginx", "nginx:2"))
+    for command in ("up --timeout 20", "restart", "stop", "stop shop", "start"):
+        assert name not in run(command)
+    assert client.service(name)["version"] == 1 and name in run("ps -p shop")
+    assert run("down").startswith(f"{name} stopped\n")
+    assert not client.services()
 
 
 @pytest.fixture

@@ -295,6 +295,19 @@ class TestDeploying:
             assert server.ask("secret", "POST", runs.format("agent"), change).status_code == 201
         assert server.ask(server.token("shell", "exec"), "POST", runs.format("web"), {"image": "a"}).status_code == 403
 
+    def test_it_only_runs_a_service_of_a_file_that_it_could_deploy(self, server: Server) -> None:
+        agent = {"image": "agent:1", "privileged": True}
+        server.ask("secret", "PUT", "/clusters/0/stacks/shop", {"services": {"agent": agent}})
+        runner = server.token("runner", "deploy:shop", "exec")
+
+        def run(name: str, service: dict, token: str = runner, stack: str = "shop") -> int:
+            path = f"/clusters/0/stacks/{stack}/services/{stack}_{name}/temporary"
+            return server.ask(token, "POST", path, {"services": {name: service}}).status_code
+
+        assert run("tool", {"image": "tool"}) == run("tool", agent, token="secret") == 201
+        assert run("tool", agent) == run("agent", agent | {"image": "agent:2"}) == 403
+        assert run("tool", {"image": "tool"}, token=self.ci) == run("tool", {"image": "tool"}, stack="blog") == 403
+
     def test_with_the_right_to_run_commands_it_does_so_in_its_own_stack(self, server: Server) -> None:
         self.put(server, {})
         server.run(10)

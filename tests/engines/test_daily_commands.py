@@ -1,41 +1,95 @@
-"""The commands for looking into a running stack, on real engines."""
+"""What the twin sequences cannot show: commands that overlap, and the very moment at which one returns."""
 
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime
 from pathlib import Path
+from urllib.request import urlopen
 
 import pytest
-from engine_case import Raftyard
-from inside_replicas import copies_and_forwards, printed
+from twin_project import PATIENCE_S, TwinProject, TwinServer, server as server
 from waiting import until
 
-pytestmark = [pytest.mark.engines, pytest.mark.release("long-engine-tests")]
+pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.timeout(300)]
 
-COMPOSE = """
+OFFICE = """
 services:
+  api:
+    image: busybox:1
+    init: true
+    hostname: office
+    command: sh -c 'echo service >/tmp/index.html; exec httpd -f -h /tmp'
+    stop_signal: SIGUSR1
+    stop_grace_period: 60s
+    volumes: [./work:/work]
+  client: {image: "busybox:1", init: true, command: sleep 600}
+"""
+IMPORT = """
+trap 'sleep 2; wget -qO- api; exit 7' USR1
+echo command >/tmp/index.html
+httpd -h /tmp
+echo $(hostname) $HOSTNAME $(cat /etc/hostname)
+touch /work/begun
+while true; do sleep 1; done
+"""
+SITE = """
+services:
+  db: {image: "busybox:1", init: true, command: sleep 600}
   web:
     image: busybox:1
-    command: sh -c 'echo started as $$(hostname); exec httpd -f -p 80 -h /tmp'
-    environment: {COLOR: blue}
-    volumes: ["data:/data"]
-    restart: always
-    stop_signal: SIGKILL
-  shell: {image: busybox:1, deploy: {replicas: 0}}
-volumes: {data: }
+    init: true
+    command: sh -c 'cat /page /run/secrets/key >/tmp/index.html; exec httpd -f -h /tmp'
+    depends_on: [db]
+    ports: ["127.0.0.1:${WEB_PORT}:80"]
+    volumes: ["./page:/page:ro"]
+    secrets: [key]
+secrets: {key: {file: key}}
 """
 
 
-def test_users_look_into_replicas_and_at_what_earlier_ones_wrote(raftyard: Raftyard, tmp_path: Path) -> None:
-    def run(*words: str) -> str:
-        return printed(raftyard.environment, *words)
+@pytest.fixture
+def shop(server: TwinServer, tmp_path: Path) -> Iterator[TwinProject]:
+    project = TwinProject("raftyard", tmp_path / "shop", server.environment | {"WEB_PORT": str(server.port + 20)})
+    yield project
+    project.run("raftyard down")
 
-    (tmp_path / "compose.yaml").write_text(COMPOSE)
-    run("stack", "deploy", str(tmp_path / "compose.yaml"), "daily", "--wait")
-    first = run("exec", "daily_web.1", "sh", "-c", "echo stored >/data/note; hostname").strip()
-    assert run("run", "daily_web", "--", "sh", "-c", "echo $COLOR $(cat /data/note)") == "blue stored\n"
-    assert printed(raftyard.environment, "run", "daily_shell", typed="echo $((6 * 7))") == "42\n"  # The image's command
-    copies_and_forwards(raftyard.environment, "daily_web.1", 80, tmp_path)
-    for listing in (("ps",), ("stack", "ps", "daily"), ("stats", "--no-stream")):
-        assert "daily_web" in run(*listing)
 
-    run("restart", "daily_web")
-    until(lambda: run("logs", "daily_web", "--previous") == f"daily_web.1 | started as {first}\n")
-    until(lambda: len(run("logs", "daily_web", "--since", "1h", "--grep", "started").splitlines()) == 2)
+def test_a_one_off_command_has_its_host_name_but_no_clients_and_may_clean_up_after_down(shop: TwinProject) -> None:
+    shop.write(OFFICE)
+    (shop.folder / "work").mkdir()
+    shop.write(IMPORT, "work/import.sh")
+    shop.up()
+    command = shop.start("raftyard run -T api sh /work/import.sh")
+    until((shop.folder / "work/begun").exists, PATIENCE_S)
+    visits = "for name in $(yes office api | head -n 10); do wget -qO- $name; done"
+    assert set(shop.run(f"raftyard exec client sh -c '{visits}'").split()) == {"service"}
+    shop.run("raftyard down")
+    lines = command.communicate()[0].splitlines()
+    assert (lines[0], lines[-1], command.returncode) == ("office office office", "service", 7)
+
+
+@pytest.mark.release("twin")
+def test_the_first_request_after_start_and_restart_gets_the_current_answer(shop: TwinProject) -> None:
+    def visit() -> str:
+        with urlopen(f"http://127.0.0.1:{shop.environment['WEB_PORT']}") as response:
+            return response.read().decode()
+
+    def read_start(service: str) -> datetime:
+        return datetime.fromisoformat(shop.inspect(f"shop-{service}-1")["State"]["StartedAt"])
+
+    for name, text in {"compose.yaml": SITE, "page": "a", "key": "1"}.items():
+        shop.write(text, name)
+    shop.up()
+    for name, text, commands, answer in [
+        ("page", "b", ["restart"], "b1"),
+        ("key", "2", ["restart"], "b2"),
+        ("key", "3", ["stop", "start"], "b3"),
+        ("page", "c", ["stop", "start"], "c3"),
+    ]:
+        shop.write(text, name)
+        for command in commands:
+            shop.run(f"raftyard {command}")
+        assert {visit() for _ in range(10)} == {answer}
+        assert read_start("db") < read_start("web")
+    assert "unchanged" in shop.run("raftyard up")

@@ -27,9 +27,9 @@ from twin_shop import RELEASES
 pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.timeout(900)]
 
 FIRST = int(os.environ.get("RAFTYARD_SEED", "1"))
-IN_CI = [12]
-"""It renames a backend that the site's settings name, restarts the project, and breaks and adds a migration, whose job
-mounts the project's root."""
+IN_CI = [21]
+"""It removes the project, runs a one-off command, renames a backend that the site's settings name, and restarts the
+site."""
 LONGER = [pytest.param(seed, marks=pytest.mark.release("twin")) for seed in range(FIRST, FIRST + 200)]
 
 

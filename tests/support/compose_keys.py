@@ -53,7 +53,7 @@ DIFFERENCES = (
     KeyDifference(
         "jobs.*",
         "They are listed, but not deployed. Use a [cron service](jobs.md#run-a-job-on-a-schedule), or "
-        "`raftyard run SERVICE` with a service that has `scale: 0`.",
+        "`raftyard run SERVICE` with a service in a profile.",
     ),
     KeyDifference(
         "services.logging",

@@ -11,7 +11,7 @@ from .values import kind_of
 
 """The prefix of the paths in warnings about jobs."""
 _ON_SCHEDULE = 'move it to services, with x-raftyard: {mode: cron, schedule: "…"} instead of triggers'
-_ON_REQUEST = "move it to services, with scale: 0 instead of triggers, and start it with `raftyard run`"
+_ON_REQUEST = "move it to services, with a profile instead of triggers, and start it with `raftyard run`"
 
 
 def leave_out_jobs(jobs: object, services: Mapping[str, Mapping[str, Any]], notes: Notes) -> None:

@@ -56,7 +56,7 @@ def _create_from_file(tables: ClusterTables, change: Change, command: c.CreateTe
     deployment = complete_stack(tables, as_deployment(tables, command))
     stacks.check_deployment(tables, tables.services.of_stack(command.stack), deployment)
     [(_, spec)] = deployment.services
-    spec = _spec_for_command(tables, command.source, _change_source_spec(spec, command), has_replicas=False)
+    spec = _spec_for_command(tables, command.source, spec, has_replicas=False)
     owners.record(tables, command.stack, [spec])
     service = tables.add_service(command.name)
     service.stack = command.stack
@@ -68,7 +68,7 @@ def _create_from_file(tables: ClusterTables, change: Change, command: c.CreateTe
 def as_deployment(tables: ClusterTables, command: c.CreateTemporaryService) -> c.PutStack:
     """Return the deployment that would add the source of a command from a file. The same checks apply to both."""
     assert command.spec is not None
-    unpublished = msgspec.structs.replace(command.spec, ports=(), domains=())
+    unpublished = msgspec.structs.replace(_change_source_spec(command.spec, command), ports=(), domains=())
     others = [service.name for service in tables.services.of_stack(command.stack) if service.name != command.source]
     return c.PutStack(name=command.stack, services=((command.source, unpublished),), keeps=tuple(others))
 

@@ -42,6 +42,15 @@ def host(**spec: Any) -> dict[str, Any]:
     return config
 
 
+def test_a_one_off_command_only_gets_its_host_name_where_clients_cannot_find_it():
+    replica = wanted(hostname="office", stop_signal="SIGINT", container_labels={"raftyard.temporary": "shop_web"})
+    request = build_request(replica, EngineFacts(hides_hostnames=True))
+    assert (request.private_hostname, request.body["Env"]) == ("office", ["HOSTNAME=office"])
+    assert "Hostname" not in request.body and request.body["StopSignal"] == "SIGKILL"
+    assert container_body(replica)["Hostname"] == "office"
+    assert container_body(wanted(hostname="office"), hides_hostnames=True)["Hostname"] == "office"
+
+
 def test_a_spec_that_says_nothing_leaves_the_rest_to_the_image():
     body = container_body(wanted())
     assert body.pop("Labels").keys() >= {"raftyard.home", "raftyard.task", "raftyard.digest"}

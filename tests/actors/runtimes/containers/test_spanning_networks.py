@@ -244,6 +244,25 @@ def test_a_replica_only_gets_traffic_between_its_first_judgement_and_its_stop(
     assert len(waits) == 1
 
 
+@pytest.mark.parametrize(
+    ("has_others", "is_last", "waits"), [(False, True, False), (False, False, True), (True, True, True)]
+)
+def test_a_stop_only_waits_if_clients_can_move_to_another_replica(
+    told: list[Any], monkeypatch: pytest.MonkeyPatch, has_others: bool, is_last: bool, waits: bool
+) -> None:
+    waits_s: list[float] = []
+    monkeypatch.setattr("time.sleep", waits_s.append)
+    monkeypatch.setattr("time.monotonic", lambda: 100.0)
+    monkeypatch.setattr(ThreeHosts, "has_others", lambda _: has_others)
+    networks = SpanningNetworks(Engine(), "home")  # type: ignore[arg-type]
+    networks.addresses = ThreeHosts()
+    for _ in range(2):
+        networks.tell([WEB])
+    networks.follow(Routing(decided_ns=2, health={"a": False}, without_successor=frozenset("a" if is_last else "")))
+    networks.withdraw()
+    assert any(waits_s) == waits
+
+
 def test_the_connector_is_told_the_ranks_of_members_and_which_are_unknown(told: list[Any]) -> None:
     networks = SpanningNetworks(Engine(), "home")  # type: ignore[arg-type]
     networks.addresses = ThreeHosts()
