@@ -105,7 +105,7 @@ OPTIONS = {
         "`raftyard ps`, and use `raftyard forward`\n  to name a project, put -p before the command",
         "--use-aliases": "other services cannot reach its replica by name; run the command with `raftyard exec`",
         "--name": "its replica gets a name of its own, which `raftyard ps` shows; omit it",
-        "--build": "it uses the deployed image; first run `raftyard up SERVICE`",
+        "--build": "use --from-file, which builds the image without deploying it",
         "--pull": "it uses the deployed image; first run `raftyard up --pull always SERVICE`",
         "--cap-add --cap-drop -l --label": f"set this for the service {_IN_FILE}",
     },

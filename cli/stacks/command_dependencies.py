@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Mapping
 from contextlib import redirect_stdout
+from typing import Any
 
 import click
 
@@ -11,16 +13,17 @@ from raftyard.api.client import Client
 
 from ..client.lookups import current_project, find_service
 from ..client.stated_project import stated_project, stated_sources
-from .starting import start_services, wait_until_running
+from .starting import list_awaited_jobs, start_services, wait_until_running
 
 
-def start_dependencies(client: Client, stack: str, names: list[str], timeout_s: float) -> None:
-    """Start those of these services that are stopped, and deploy the missing ones if the project's files are at hand.
-    Raises Exit if they do not run in time."""
-    found = {name: find_service(client, name) for name in names}
+def start_dependencies(client: Client, stack: str, spec: Mapping[str, Any], timeout_s: float) -> None:
+    """Start the stopped dependencies of a spec, and deploy the missing ones if the project's files are at hand. Raises
+    Exit if they do not run in time."""
+    found = {name: find_service(client, name) for name in spec["depends_on"]}
+    deployed = [service for service in found.values() if service is not None]
     missing = [name for name, service in found.items() if service is None]
     with redirect_stdout(sys.stderr):  # The standard output is the command's.
-        started = start_services(client, [service for service in found.values() if service is not None])
+        started = start_services(client, deployed, timeout_s, jobs=list_awaited_jobs([spec]))
         if missing and stack and stack == (stated_project() or current_project()):
             _deploy(client, stack, missing, timeout_s)
         if code := wait_until_running(client, started, timeout_s):

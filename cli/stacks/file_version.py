@@ -45,15 +45,16 @@ def refuse_beside_compose(client: Client, stack: str) -> None:
         raise Invalid(f"Docker Compose runs {stack}; use `docker compose run`, or take it over with `raftyard up`")
 
 
-def read_service(client: Client, stack: str, service: str) -> tuple[dict[str, Any], ServiceSpec]:
+def read_service(client: Client, stack: str, service: str, *, is_deployed: bool) -> tuple[dict[str, Any], ServiceSpec]:
     """Prepare a service as `up --no-deps` would, including its build. Returns the document, and the spec with the exact
     image of that build. Raises Failed and RaftyardError."""
     sources = stated_sources()
     deployment = Deployment(sources=sources, name=stack, is_up=True, choice=_choose_only(stack, service))
     document = read_project(client, deployment, deployed_services(client, stack), echo_note).document
     with naming(sources.label, sources):
-        client.ask("POST", "plan", {"stack": {"name": stack, "document": document}})  # It fails if `up` would.
-    read = read_stack(stack, document)
+        if is_deployed:  # Otherwise, the server checks the document when it creates the command.
+            client.ask("POST", "plan", {"stack": {"name": stack, "document": document}})  # It fails if `up` would.
+        read = read_stack(stack, document)
     spec = dict(read.services)[service]
     return document, replace(spec, image=read.networking.findings.builds.get(spec.image, spec.image))
 

@@ -15,6 +15,7 @@ from raftyard.projects.ordering import find_dependents
 
 from ..errors import Failed
 from .ordered_changes import change_in_order
+from .selection import find_source
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import ServiceSummary
@@ -56,11 +57,6 @@ def _unless_gone(service: ServiceSummary) -> AbstractContextManager[None]:
     told that the service is not its own."""
     is_passing = service.get("is_leaving") or find_source(service)
     return suppress(NotFound, NotPermitted) if is_passing else suppress(NotFound)
-
-
-def find_source(service: ServiceSummary) -> str:
-    """Return the service of which this one is a temporary copy, or an empty string."""
-    return str(service["spec"].get("container_labels", {}).get("raftyard.temporary", ""))
 
 
 def still_running(names: Sequence[str]) -> Failed:

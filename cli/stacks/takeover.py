@@ -53,6 +53,7 @@ from .network_notes import describe_trusted_ranges
 from .notes import Notes
 from .questions import require_consent
 from .removal import list_stack_containers, remove_services
+from .selection import list_with_commands
 
 if TYPE_CHECKING:
     from raftyard.actors.responses import PlanView, StackDetail
@@ -261,7 +262,7 @@ class Takeover:
 
     def _remove_stack(self) -> None:
         if stack := find_stack(self._client, self._name):
-            remove_services(self._client, self.engine, stack, stack["services"], is_quiet=True)
+            remove_services(self._client, self.engine, stack, list_with_commands(stack), is_quiet=True)
 
     def _check_running_containers(self) -> None:
         """Refuse to replace containers that are not what the user is about to deploy."""

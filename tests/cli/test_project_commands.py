@@ -138,13 +138,20 @@ def test_start_and_restart_return_when_the_services_run(client: Client) -> None:
 def test_a_service_that_does_not_start_fails_the_command_but_holds_up_no_restart(client: Client) -> None:
     client.ask("PATCH", "services/shop_db", {"placement": {"constraints": ["node.labels.disk == ssd"]}})
     printed = run("restart --timeout 0.2", code=5)
-    assert "shop_web restarts" in printed and "not ready" in printed
+    assert "shop_web restarts" in printed and "not ready after 0.2 s" in printed
 
 
 def test_a_restart_includes_the_services_that_ask_for_it(client: Client) -> None:
     Path("compose.yaml").write_text(SHOP.replace("[db]", "{db: {condition: service_started, restart: true}}"))
     run("up")
     assert [line.split()[0] for line in run("restart db").splitlines()] == ["shop_db", "shop_web"]
+
+
+def test_down_spares_the_command_of_a_disabled_profile(client: Client) -> None:
+    document = {"services": {"tool": {"image": "busybox"}}}
+    name = client.ask("POST", "stacks/shop/services/shop_tool/temporary", document)["name"]
+    run("down")
+    assert replicas(client) == {name: 1}
 
 
 def test_a_one_off_command_is_no_member_of_its_stack(client: Client) -> None:

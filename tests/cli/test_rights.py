@@ -305,6 +305,9 @@ class TestDeploying:
             return server.ask(token, "POST", path, {"services": {name: service}}).status_code
 
         assert run("tool", {"image": "tool"}) == run("tool", agent, token="secret") == 201
+        document = {"services": {"tool": {"image": "tool", "depends_on": ["db"]}, "db": {"image": "db"}}}
+        path = "/clusters/0/stacks/shop/services/shop_tool/temporary"
+        assert server.ask(runner, "POST", path, document).status_code == 201
         assert run("tool", agent) == run("agent", agent | {"image": "agent:2"}) == 403
         assert run("tool", {"image": "tool"}, token=self.ci) == run("tool", {"image": "tool"}, stack="blog") == 403
 

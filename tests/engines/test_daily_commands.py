@@ -46,6 +46,22 @@ services:
     secrets: [key]
 secrets: {key: {file: key}}
 """
+BLOG = """
+services:
+  migrate:
+    image: busybox:1
+    command: sh -c 'sleep 1; test ! -e /work/broken && echo migrated >>/work/log'
+    volumes: [./work:/work]
+  web:
+    image: busybox:1
+    init: true
+    command: sh -c 'until rm /work/crash; do sleep 0.1; done 2>/dev/null; exit 3'
+    restart: "no"
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    volumes: [./work:/work, data:/data]
+  tool: {image: "busybox:1", profiles: [tools], volumes: [cache:/cache]}
+volumes: {data: {}, cache: {}}
+"""
 
 
 @pytest.fixture
@@ -93,3 +109,36 @@ def test_the_first_request_after_start_and_restart_gets_the_current_answer(shop:
         assert {visit() for _ in range(10)} == {answer}
         assert read_start("db") < read_start("web")
     assert "unchanged" in shop.run("raftyard up")
+
+
+@pytest.mark.release("twin")
+def test_start_and_run_wait_for_jobs_and_start_includes_crashed_replicas(shop: TwinProject) -> None:
+    def is_running() -> bool:
+        return "shop-web-1" in shop.run("docker ps --format {{.Names}}")
+
+    work = shop.folder / "work"
+    work.mkdir()
+    shop.write(BLOG)
+    shop.up()
+    shop.write("", "work/crash")
+    until(lambda: '"given_up": 1' in shop.run("raftyard service show web --json"), PATIENCE_S)
+    shop.run("raftyard start")
+    assert is_running()
+    shop.run("raftyard stop")
+    assert shop.run("raftyard run -T web cat /work/log").count("migrated") == 2
+    shop.run("raftyard stop")
+    shop.write("", "work/broken")
+    assert "shop_web stays stopped" in shop.run("raftyard start", code=1)
+    assert not is_running()
+
+
+@pytest.mark.release("twin")
+def test_down_deletes_the_volumes_that_an_earlier_down_has_kept(shop: TwinProject) -> None:
+    (shop.folder / "work").mkdir()
+    shop.write(BLOG)
+    shop.up()
+    shop.run("raftyard run -T tool touch /cache/kept")
+    shop.run("raftyard down")
+    for command, left in [("down", {"shop_cache"}), ("--profile tools down", set())]:
+        shop.run(f"raftyard {command} --volumes --yes")
+        assert {"shop_data", "shop_cache"}.intersection(shop.run("docker volume ls --quiet").split()) == left

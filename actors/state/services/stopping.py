@@ -16,6 +16,7 @@ from ..values.records import Refused
 from . import updates
 from .like_compose import count_stopped, forget_stops
 from .order.older_order import may_skip_jobs
+from .retries import retry_failures, start_completed
 from .served import remember_if_served
 
 
@@ -58,6 +59,15 @@ def start_on_request(tables: ClusterTables, change: Change, service: Service) ->
         return is_started
     service.skips_jobs = True
     tables.mark_for_recount((service.number,))
+    return True
+
+
+def start_exited(tables: ClusterTables, change: Change, service: Service) -> bool:
+    """Start the replicas that have exited, and would not restart by themselves. Returns whether there are any."""
+    if tables.rules < Rules.STARTS_INCLUDE_EXITED_REPLICAS or service.spec.is_job or not service.done:
+        return False
+    retry_failures(tables, change, service)
+    start_completed(tables, service)
     return True
 
 

@@ -68,9 +68,9 @@ def _create_from_file(tables: ClusterTables, change: Change, command: c.CreateTe
 def as_deployment(tables: ClusterTables, command: c.CreateTemporaryService) -> c.PutStack:
     """Return the deployment that would add the source of a command from a file. The same checks apply to both."""
     assert command.spec is not None
-    unpublished = msgspec.structs.replace(_change_source_spec(command.spec, command), ports=(), domains=())
+    spec = msgspec.structs.replace(_change_source_spec(command.spec, command), ports=(), domains=(), depends_on={})
     others = [service.name for service in tables.services.of_stack(command.stack) if service.name != command.source]
-    return c.PutStack(name=command.stack, services=((command.source, unpublished),), keeps=tuple(others))
+    return c.PutStack(name=command.stack, services=((command.source, spec),), keeps=tuple(others))
 
 
 def _spec_for_command(tables: ClusterTables, name: str, source: ServiceSpec, *, has_replicas: bool) -> ServiceSpec:
