@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 
 from ..raft.events import ReadFailed, ReadReady
@@ -16,7 +17,7 @@ class PendingReads:
 
     def __init__(self) -> None:
         self.answers: dict[int, Callable[[str | None], None]] = {}
-        self.ready: list[ReadReady] = []
+        self.ready: deque[ReadReady] = deque()
         """Confirmed, but not answered yet."""
 
     def add(self, ref: int, answer: Callable[[str | None], None]) -> None:
@@ -33,14 +34,10 @@ class PendingReads:
     def answer(self, applied: int) -> bool:
         """Answer some of the reads that only need the entries up to `applied`, and return whether more such reads are
         left. The number is limited because answers may be long, and one round trip confirms many reads."""
-        waiting, self.ready = self.ready, []
-        answered = 0
-        for read in waiting:
-            if read.index > applied or answered >= ANSWER_SLICE:
-                self.ready.append(read)
-                continue
-            answer = self.answers.pop(read.ref, None)
-            if answer is not None:
-                answered += 1
+        ready = self.ready
+        for _ in range(ANSWER_SLICE):
+            if not ready or ready[0].index > applied:
+                return False
+            if (answer := self.answers.pop(ready.popleft().ref, None)) is not None:
                 answer(None)
-        return any(read.index <= applied for read in self.ready)
+        return bool(ready) and ready[0].index <= applied

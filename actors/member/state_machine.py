@@ -103,6 +103,10 @@ def change_members(verb: str, *names: str) -> bytes:
     return _AGREEMENT + _encode((verb, *names))
 
 
+DO_NOTHING = change_members("add")
+"""A command without an effect, which the user's state machine does not see."""
+
+
 def answered(value: Any) -> bytes:
     """Encode a value in the form that `answer_of` returns. Raises InvalidRequest."""
     return packed((True, value), "answer")

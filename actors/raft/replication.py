@@ -16,6 +16,8 @@ _PROBE, _REPLICATE, _SNAPSHOT = ProgressState.PROBE, ProgressState.REPLICATE, Pr
 
 ENTRY_OVERHEAD = 64
 """The assumed memory use of an entry in addition to its payload, in bytes."""
+MAX_BYTES_BEFORE_HEARTBEAT = 256 << 10
+"""With this much in flight to a member, a heartbeat could arrive too late if it waited for its turn."""
 
 
 # --- Proposals ---
@@ -201,11 +203,19 @@ def _memberships_among(raft: "Raft", first: int, payloads: tuple[bytes, ...]) ->
 
 def send_heartbeat(raft: "Raft", peer: str, progress: Progress) -> None:
     """Send an Append without entries. It also checks whether everything has arrived: a gap is rejected, and sent
-    again."""
+    again. That check has to stay behind the entries, so after large ones, a second heartbeat checks nothing, and may
+    overtake them."""
     prev = progress.next - 1
     if prev < raft.log.base_index:
-        prev = 0  # The member waits for a snapshot. This matches every log, and checks nothing.
+        prev = 0  # The member waits for a snapshot.
     progress.told_commit = raft.commit_index
+    _send_no_entries(raft, peer, prev)
+    if prev and progress.inflight_bytes >= MAX_BYTES_BEFORE_HEARTBEAT:
+        _send_no_entries(raft, peer, 0)
+
+
+def _send_no_entries(raft: "Raft", peer: str, prev: int) -> None:
+    """A `prev` of 0 matches every log."""
     raft.out.append(
         Append(
             cluster=raft.cluster,
@@ -243,7 +253,7 @@ def _send_heartbeats(raft: "Raft") -> None:
     since_ns = raft.now_ns - raft.config.heartbeat_ms * 500_000
     is_told = True
     for peer, progress in raft.peers.items():
-        if progress.told_ns < since_ns:
+        if progress.told_ns < since_ns or progress.inflight_bytes >= MAX_BYTES_BEFORE_HEARTBEAT:
             send_heartbeat(raft, peer, progress)
         elif progress.told_commit < raft.commit_index:
             is_told = False

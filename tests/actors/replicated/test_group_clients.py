@@ -8,16 +8,19 @@ import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
+from waiting import until
 
 from raftyard.actors import (
     Conflict,
     Live,
     NoLeader,
     PortInUse,
+    RaftyardError,
     Replicated,
     ReplicatedClient,
     SharedDict,
@@ -27,6 +30,8 @@ from raftyard.actors import (
     SystemClosed,
     TimedOut,
 )
+from raftyard.actors.storage.base import StorageBroken
+from raftyard.actors.storage.sqlite import SqliteStorage
 
 pytestmark = pytest.mark.slow
 SECRET = "only for these tests"
@@ -154,3 +159,30 @@ def test_a_member_listens_on_another_address_than_it_advertises(opened: ExitStac
     assert start_member(opened, advertised, listen=inside).members == (advertised,)
     with socket.create_connection(("127.0.0.1", int(inside.partition(":")[2]))) as connection:
         assert connection.recv(1) == b"\xff"  # The greeting of ZeroMQ.
+
+
+def test_a_client_learns_that_a_disk_has_failed(opened: ExitStack, tmp_path: Path, monkeypatch) -> None:
+    def fail(*_: object) -> None:
+        raise StorageBroken("no space left on device")
+
+    [me] = free_addresses(1)
+    member = start_member(opened, me, peers=[], data=tmp_path)
+    client = opened.enter_context(ReplicatedClient("app", [me], secret=SECRET))
+    settings = SharedDict(client, "settings")
+    settings["color"] = "blue"
+    monkeypatch.setattr(SqliteStorage, "save_many", fail)
+
+    def read_hint() -> str:
+        with pytest.raises(RaftyardError) as raised:
+            client.call(None, 0.3)
+        return raised.value.hint
+
+    until(lambda: f"{me} does not participate: no space left" in read_hint())
+    assert me in member.failed()
+
+
+def test_a_client_refuses_patched_threads_at_once(monkeypatch) -> None:
+    monkeypatch.setattr(threading, "get_ident", partial(threading.get_ident))
+    with pytest.raises(RaftyardError, match="gevent") as raised:
+        ReplicatedClient("app", free_addresses(1), secret=SECRET).read()
+    assert "gthread" in raised.value.hint

@@ -11,7 +11,7 @@ from contextlib import closing
 
 import pytest
 from group_faults import hurt, seeds
-from simulated_hosts import GroupHosts
+from simulated_hosts import GroupHosts, Text
 
 from raftyard.actors import ApplyCommand, LinkPolicy, Promise, RaftyardError, Replicated
 from raftyard.actors.messages import RestoreLink, SetLinkPolicy, link_actor
@@ -19,16 +19,24 @@ from raftyard.actors.messages import RestoreLink, SetLinkPolicy, link_actor
 pytestmark = pytest.mark.release("long-tests")
 
 
+class PaddedText(Text):
+    """Commands can be padded with spaces, to make them large."""
+
+    def apply(self, command: str) -> int:
+        return super().apply(command.rstrip())
+
+
 class Client:
     """Sends one word after the other, each from any process that is up; a word whose answer is lost is not repeated."""
 
-    def __init__(self, number: int, hosts: GroupHosts, chance: random.Random) -> None:
+    def __init__(self, number: int, hosts: GroupHosts, chance: random.Random, paddings: list[int]) -> None:
         self.number = number
         self.sent = 0
         self.acknowledged: dict[str, int] = {}
         """Words, with their places in the text."""
         self._hosts = hosts
         self._chance = chance
+        self._paddings = paddings
         self._word = ""
         self._group: Replicated | None = None
         self._promise: Promise | None = None
@@ -46,12 +54,13 @@ class Client:
             self.sent += 1
             self._word = f"{self.number}.{self.sent}"
             self._group = group = self._chance.choice(groups)
-            self._promise = group.system.ask_later(group.actor, ApplyCommand.of(self._word, 2.0))
+            command = self._word + " " * self._paddings[self.sent % len(self._paddings)]
+            self._promise = group.system.ask_later(group.actor, ApplyCommand.of(command, 2.0))
 
 
-def story(hosts: GroupHosts, seed: int, faults: int) -> None:
+def story(hosts: GroupHosts, seed: int, faults: int, paddings: tuple[int, ...] = (0,)) -> None:
     chance = random.Random(f"hosts/{seed}")
-    clients = [Client(number, hosts, chance) for number in range(4)]
+    clients = [Client(number, hosts, chance, [*paddings]) for number in range(4)]
     hosts.start()
     hosts.call(hosts.names[0], "begin")
     told = []
@@ -87,6 +96,13 @@ def story(hosts: GroupHosts, seed: int, faults: int) -> None:
 def test_nothing_acknowledged_is_lost_or_applied_twice(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(GroupHosts(monkeypatch)) as hosts:
         story(hosts, seed, faults=12)
+
+
+@pytest.mark.parametrize("seed", [*seeds(2)])
+def test_the_same_with_slow_links_and_large_commands(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    with closing(GroupHosts(monkeypatch, machine=PaddedText)) as hosts:
+        hosts.bytes_per_s = 5_000_000
+        story(hosts, seed, faults=12, paddings=(*[0] * 20, 100_000, *[0] * 20, 2_000_000))
 
 
 @pytest.mark.campaign
