@@ -20,10 +20,8 @@ from typing import Any, NamedTuple, Self
 from raftyard.actors import ReplicatedClient
 
 from . import cpu_s_of
-from ._members import PAYLOAD
-from .live import WARM_UP_S, Figures, figures
+from ._loads import PATIENCE_S, PAYLOAD, WARM_UP_S, Figures, figures
 
-PATIENCE_S = 60.0
 MAX_PROCESSES = 8
 
 

@@ -7,7 +7,6 @@ messages (in SimPy, through one Store each). An event is a wake-up or a received
 from __future__ import annotations
 
 import importlib.util
-import math
 import time
 from collections.abc import Callable, Generator
 from typing import Any
@@ -121,7 +120,7 @@ def simpy_ping_pong(events: int) -> tuple[int, float]:
     def play(own: Any, partner: Any) -> Generator[Any, Any, None]:
         for _ in range(catches):
             ball = yield own.get()
-            yield partner.put(ball)
+            partner.put(ball)  # Like our senders, it does not wait.
 
     for _ in range(PAIRS):
         first, second = simpy.Store(environment), simpy.Store(environment)
@@ -143,13 +142,10 @@ def simpys() -> dict[str, World]:
     return {"timers2": simpy_timers(2), "timers1000": simpy_timers(1000), "ping_pong1000": simpy_ping_pong}
 
 
-def rate(worlds: dict[str, World], events: int) -> float:
-    """Events a CPU second, the geometric mean of the worlds."""
-    rates = []
-    for world in worlds.values():
-        count, spent = world(events)
-        rates.append(count / spent)
-    return math.prod(rates) ** (1 / len(rates))
+def rate(world: World, events: int) -> float:
+    """Events per CPU second."""
+    count, spent = world(events)
+    return count / spent
 
 
 def _cpu_s(action: Callable[[], object]) -> float:

@@ -1,4 +1,4 @@
-"""etcd for comparison: three processes on loopback with default settings.
+"""etcd for comparison: three processes on loopback, by default with its own settings.
 
 This needs Debian's etcd-server, and grpcio for the clients in _clients.py.
 """
@@ -10,6 +10,7 @@ import importlib.util
 import json
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import time
@@ -28,7 +29,8 @@ PORTS = iter(range(28_000 + os.getpid() * 20 % 4_000, 32_768))
 class Etcd:
     """The three processes, as a context manager; `is_there` is False when something is missing."""
 
-    def __init__(self) -> None:
+    def __init__(self, election_ms: int | None = None) -> None:
+        self._election_ms = election_ms
         self.is_there = self._is_installed()
         self._processes: dict[str, subprocess.Popen[Any]] = {}
         self._ports: dict[str, int] = {}
@@ -71,6 +73,8 @@ class Etcd:
         words += ["--listen-client-urls", client, "--advertise-client-urls", client]
         words += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]
         words += ["--initial-cluster", cluster, "--log-level", "error"]
+        if self._election_ms is not None:  # etcd requires five heartbeats in that time.
+            words += [f"--election-timeout={self._election_ms}", f"--heartbeat-interval={self._election_ms // 5}"]
         silent = subprocess.DEVNULL
         self._processes[name] = subprocess.Popen(words, stdout=silent, stderr=silent)
 
@@ -87,13 +91,15 @@ class Etcd:
             time.sleep(0.01)
         raise RuntimeError("etcd has had no leader for 30 s")
 
-    def killed_s(self) -> float:
-        """Kill the leader's process, and restart it. Returns the time until a put at the next leader was answered."""
+    def time_failover(self, fault: signal.Signals) -> float:
+        """Send the leader's process a signal, and return the time until a put at the next leader was answered. This
+        client looks for that leader every 10 ms. The process is restarted afterwards."""
         leader = self._leader()
         begin = time.monotonic()
-        self._processes[leader].kill()
+        self._processes[leader].send_signal(fault)
         _ask(self._ports[self._leader(but=leader)], "kv/put", {"key": "a2V5", "value": "dmFsdWU="})
         took_s = time.monotonic() - begin
+        self._processes[leader].kill()
         self._processes[leader].wait()
         self._start(leader)
         self._wait_for(leader)

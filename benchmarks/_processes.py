@@ -1,7 +1,7 @@
 """Our own members as three processes on loopback, like those of etcd.
 
 `python -m benchmarks._processes ME MEMBERS SECRET DATA` is one of them, which reads orders from standard input. The
-load comes from an actor in the leader's process, or from _clients.py.
+load comes from asyncio in the leader's process, or from _clients.py.
 """
 
 from __future__ import annotations
@@ -21,15 +21,11 @@ from typing import Any, Self
 from msgspec import msgpack
 
 from raftyard.actors import Live, Replicated
-from raftyard.actors.member.state_machine import packed
-from raftyard.actors.messages import node_actor
 
 from . import cpu_s_of, talk
 from ._etcd import _free_ports
-from ._members import PAYLOAD
-from .live import Client, Load
+from ._loads import PATIENCE_S, PAYLOAD, load_from_asyncio
 
-PATIENCE_S = 60.0
 COMMAND = ("key", PAYLOAD)
 CLIENTS, PAUSE_S = 20, 0.01
 """In each process, and their pause after each answer, when they look for elections under load."""
@@ -38,7 +34,8 @@ CLIENTS, PAUSE_S = 20, 0.01
 class Processes:
     """The three of them, as a context manager; `is_there` is False without pyzmq."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_durable: bool = True) -> None:
+        self._is_durable = is_durable
         self.is_there = importlib.util.find_spec("zmq") is not None
         if not self.is_there:
             talk("pyzmq is not installed, so the figures of three processes are null: pip install 'raftyard[hosts]'")
@@ -73,7 +70,7 @@ class Processes:
             me,
             ",".join(self._members),
             self._secret,
-            str(data),
+            str(data) if self._is_durable else "",
         ]
         pipe = subprocess.PIPE
         self.running[me] = subprocess.Popen(
@@ -137,12 +134,6 @@ class Processes:
         return sum(cpu_s_of(process.pid) for process in self.running.values())
 
 
-class PackedClient(Client):
-    """Commands for a Replicated are plain values, packed."""
-
-    payload = packed(COMMAND, "command")
-
-
 class Values:
     """A state machine that stores a value for each key, as etcd does."""
 
@@ -177,24 +168,13 @@ class Orders:
         self._system = system
         self._group = group
         self._me = me
-        self._loads = 0
 
     def load(self, outstanding: int, for_s: float) -> list[int] | None:
         """Sorted latencies, or None where that process does not lead."""
         if self._group.leader() != self._me:
             return None
         self._group.read()  # The leader may have just been elected.
-        self._loads += 1
-        client = f"client {self._loads}"
-        self._system.spawn(PackedClient, client)
-        load = Load(leader=node_actor("bench", self._me), outstanding=outstanding, for_s=for_s)
-        took: list[int] = self._system.ask(client, load, timeout_s=for_s + 60)
-        return took
-
-    def commit(self) -> int:
-        """Returns once a command has been applied."""
-        count: int = self._group.call(COMMAND, PATIENCE_S)
-        return count
+        return load_from_asyncio(self._group, COMMAND, outstanding, for_s)
 
     def work(self, for_s: float) -> dict[str, int]:
         """Calls from several clients for some time: how many were answered, and how often this member was elected."""
@@ -227,7 +207,7 @@ def _serve(me: str, members: str, secret: str, data: str) -> None:
     peers = [member for member in members.split(",") if member != me]
     with (
         Live() as system,
-        Replicated(system, "bench", Values, data=data, me=me, peers=peers, secret=secret) as group,
+        Replicated(system, "bench", Values, data=data or None, me=me, peers=peers, secret=secret) as group,
     ):
         orders = Orders(system, group, me)
         for line in sys.stdin:

@@ -2,7 +2,7 @@
 
 Each member syncs before it acknowledges, and all use the same disk, in the working directory. In `clients`, both
 systems run as three processes on loopback, and get the same load from Python clients in further processes. `inside` is
-the same as `live` with SQLite files: the client is an actor in the leader's process, which etcd has no counterpart for.
+the same as `live` with SQLite files: the client is asyncio in the leader's process, which etcd has no counterpart for.
 PySyncObj has, but it never syncs its journal, so only its speed is comparable, not its durability.
 """
 
@@ -10,19 +10,18 @@ from __future__ import annotations
 
 from collections import defaultdict
 from contextlib import ExitStack
-from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from raftyard.actors import Live, Statistics
+from raftyard.actors import Live, Replicated, Statistics
+from raftyard.actors.messages import disk_actor
 
 from . import Options, UsageError, number, sample, talk
 from ._clients import MAX_PROCESSES, ClientLoad, Clients
 from ._etcd import Etcd
-from ._members import start_members
+from ._loads import PATIENCE_S, PAYLOAD, WARM_UP_S, Counter, Figures, figures, load_from_asyncio
 from ._processes import Processes
 from ._pysyncobj import Peers
-from .live import WARM_UP_S, Client, Figures, Load, figures
 
 OUTSTANDING = (1, 100, 256, 1000)
 CLIENT_LOADS = {
@@ -85,12 +84,14 @@ def measure_inside(runs: int, for_s: float) -> Samples:
 
 def measure_one_process(outstanding: int, for_s: float) -> Figures:
     """Put one load on fresh members with fresh files, all in this process."""
-    with TemporaryDirectory(dir=".") as place, Live() as system:
-        leader = start_members(system, data=Path(place))
-        system.spawn(Client, "client")
-        load = Load(leader=leader, outstanding=outstanding, for_s=for_s)
-        took = system.ask("client", load, timeout_s=for_s + 60)
-        disk = system.ask(leader.replace("/node/", "/disk/"), Statistics())
+    with (
+        TemporaryDirectory(dir=".") as place,
+        Live() as system,
+        Replicated(system, "bench", Counter, data=place) as group,
+    ):
+        group.call(PAYLOAD, PATIENCE_S)
+        took = load_from_asyncio(group, PAYLOAD, outstanding, for_s)
+        disk = system.ask(disk_actor("bench", group.leader() or ""), Statistics())
     syncs = float(disk["syncs"]) / max(1.0, float(disk["entries"]))
     return figures(took, for_s) | {"syncs_per_commit": syncs}
 

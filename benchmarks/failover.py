@@ -3,28 +3,37 @@
 First a complete orchestrator with five nodes in one process: from its start to the first leader, from cutting all
 links of the leader until a service call that was posted at that moment is executed, and from the request for a
 transfer to the new leader. Then a replicated state machine in three processes that sync to disk: the leader's process
-is killed (SIGKILL), and another process is asked for a command at that moment. It is restarted before the next kill.
-etcd runs alternately in the same way. Finally, clients in all three processes call the state machine, and no election
-should take place.
+is killed (SIGKILL) or silenced (SIGSTOP), and a `ReplicatedClient` in this process sends a command at that moment. etcd
+runs alternately in the same way, with its default timeout and with ours. Finally, clients in all three processes call
+the state machine, and no election should take place.
 """
 
 from __future__ import annotations
 
+import signal
 import threading
 import time
+from collections import defaultdict
+from collections.abc import Callable
+from contextlib import ExitStack
+from functools import partial
+from itertools import product
 from typing import Any
 
-from raftyard.actors import Live, OrchestratorSettings, start_orchestrator
+from raftyard.actors import Live, OrchestratorSettings, ReplicatedClient, start_orchestrator
 from raftyard.actors.messages import cluster_actor
+from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.requests import DescribeCluster, SetConnections, SubmitServiceCall, TransferRequest
 
-from . import Options, number, sample, spread, talk
+from . import Options, number, spread, talk
 from ._etcd import Etcd
-from ._processes import Processes
+from ._processes import COMMAND, Processes
 
 CLUSTER = cluster_actor("0")
 CALL = {"container": {"id": 5, "replicas": 25}}
 PATIENCE_S = 20.0
+FAULTS = {"killed": signal.SIGKILL, "silent": signal.SIGSTOP}
+"""The connections of a killed process close. Those of a stopped one stay open, as after a power cut."""
 
 
 class Nodes:
@@ -79,24 +88,23 @@ class Nodes:
         return [node["address"] for node in shown["nodes"]]
 
 
-def killed(processes: Processes, client: int) -> tuple[float, float]:
-    """Kill the leader's process, and restart it. Returns the time until a command was applied, and the CPU time of the
-    other two until then. `client` selects which of them receives the command."""
+def time_failover(processes: Processes, client: ReplicatedClient, fault: signal.Signals) -> float:
+    """Send the leader's process a signal, and return the time until a client's command was applied. That process is
+    restarted afterwards."""
     leader = processes.leader()
-    process = processes.running.pop(leader)
-    asked = tuple(processes.running)[client % len(processes.running)]
-    begin, cpu_begin = time.monotonic(), processes.cpu_s()
-    process.kill()
-    processes.ask(asked, verb="commit")
-    took = time.monotonic() - begin, processes.cpu_s() - cpu_begin
-    process.communicate()
+    client.call(COMMAND, PATIENCE_S)
+    begin = time.monotonic()
+    processes.running[leader].send_signal(fault)
+    client.call(COMMAND, PATIENCE_S)
+    took_s = time.monotonic() - begin
+    processes.kill(leader)
     processes.start(leader)
-    return took
+    return took_s
 
 
 def run(options: Options) -> dict[str, Any]:
-    """`--runs 20 --kills 50 --load-s 60`; every run has a fresh cluster, and every fifth kill one of etcd beside it."""
-    runs, kills = number(options, "runs", 20), number(options, "kills", 50)
+    """`--runs 20 --kills 20 --load-s 60`; every run has a fresh cluster."""
+    runs, kills = number(options, "runs", 20), number(options, "kills", 20)
     load_s = number(options, "load_s", 60)
     started, transferred, isolated = [], [], []
     for turn in range(runs):
@@ -121,21 +129,22 @@ def run(options: Options) -> dict[str, Any]:
 
 
 def kill_leaders(kills: int) -> dict[str, Any]:
-    """Kill leaders of Raftyard and of etcd in turn."""
-    ours: list[tuple[float, float]] = []
-    theirs: list[float] = []
-    with Processes() as processes, Etcd() as etcd:
+    """Kill and silence the leaders of Raftyard and of etcd in turn."""
+    times_s: dict[str, list[float]] = defaultdict(list)
+    with ExitStack() as running:
+        systems: dict[str, Callable[[signal.Signals], float]] = {}
+        if (processes := running.enter_context(Processes())).is_there:
+            address, secret = processes.describe_access()
+            client = running.enter_context(ReplicatedClient("bench", [address], secret=secret))
+            systems["raftyard"] = partial(time_failover, processes, client)
+        for name, election_ms in {"etcd": None, "etcd_with_our_timeout": RaftConfig().election_min_ms}.items():
+            if (etcd := running.enter_context(Etcd(election_ms))).is_there:
+                systems[name] = etcd.time_failover
         for turn in range(kills):
-            if processes.is_there:
-                ours.append(killed(processes, turn))
-            if etcd.is_there and turn % 5 == 0:
-                theirs.append(etcd.killed_s())
+            for (event, fault), (name, measure) in product(FAULTS.items(), systems.items()):
+                times_s[f"{event}_{name}_s"].append(measure(fault))
             talk(f"failover: kill {turn + 1} of {kills}")
-    return {
-        "killed_to_commit_s": spread(took_s for took_s, _ in ours) if ours else None,
-        "killed_to_commit_cpu_ms": sample(1000 * cpu_s for _, cpu_s in ours) if ours else None,
-        "etcd_killed_to_commit_s": spread(theirs) if theirs else None,
-    }
+    return {key: spread(values) for key, values in times_s.items()}
 
 
 def look_for_elections(for_s: int) -> dict[str, Any]:

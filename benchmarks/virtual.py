@@ -7,6 +7,7 @@ after every step of every node. At 100 proposals a second each is a command to t
 from __future__ import annotations
 
 import time
+from collections import defaultdict
 from typing import Any
 
 import msgspec
@@ -91,22 +92,21 @@ def run(options: Options) -> dict[str, Any]:
     runs = number(options, "runs", 5)
     idle_s, load_s = number(options, "idle_s", 100), number(options, "load_s", 10)
     many_s, events = number(options, "nodes1000_s", 3), number(options, "events", 200_000)
-    idle, loaded, many, engine, simpy = [], [], [], [], []
+    idle, loaded, many = [], [], []
+    rates: dict[str, list[float]] = defaultdict(list)
     if not HAS_SIMPY:
-        talk("simpy is not installed, so its figure is null: pip install -e '.[benchmarks]'")
+        talk("simpy is not installed, so its figures are missing: pip install -e '.[benchmarks]'")
     for seed in range(runs):
         idle.append(sim_s_per_cpu_s(5, idle_s, False, seed))
         loaded.append(sim_s_per_cpu_s(5, load_s, True, seed))
         many.append(sim_s_per_cpu_s(1000, many_s, False, seed))
-        engine.append(rate(ours(), events))
-        if HAS_SIMPY:
-            simpy.append(rate(simpys(), events))
+        for engine, worlds in {"raftyard": ours(), "simpy": simpys()}.items():
+            for name, world in worlds.items():
+                rates[f"{name}_{engine}_events_per_cpu_s"].append(rate(world, events))
         talk(f"virtual: run {seed + 1} of {runs}")
     return {
         "runs": runs,
         "idle_sim_s_per_cpu_s": sample(idle),
         "load100_sim_s_per_cpu_s": sample(loaded),
         "nodes1000_sim_s_per_cpu_s": sample(many),
-        "engine_events_per_cpu_s": sample(engine),
-        "simpy_events_per_cpu_s": sample(simpy) if simpy else None,
-    }
+    } | {key: sample(values) for key, values in sorted(rates.items())}

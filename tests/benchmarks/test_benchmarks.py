@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import _engines, _pysyncobj, durable, failover, growth, live, page, rest, virtual
-from benchmarks._members import FRONT, WhoLeads, start_members
+from benchmarks import _engines, _pysyncobj, durable, failover, growth, page, rest, virtual
+from benchmarks._loads import Counter, load_from_actor
 from benchmarks._processes import Processes
-from raftyard.actors import Virtual
+from raftyard.actors import LinkPolicy, Replicated, ReplicatedClient, Virtual
 
 pytestmark = pytest.mark.release("long-tests")
 
@@ -24,18 +24,12 @@ def system() -> Iterator[Virtual]:
         yield system
 
 
-def test_members_elect_a_leader_whom_their_parent_names_again(system: Virtual) -> None:
-    leader = start_members(system)
-    assert leader in system.names()
-    assert system.ask(FRONT, WhoLeads()) == leader
-
-
 @pytest.mark.parametrize("outstanding", [1, 7])
 def test_the_load_keeps_its_commands_under_way_until_its_time_is_over(system: Virtual, outstanding: int) -> None:
     # On the virtual clock messages take no time, so every link is given some: else one instant would hold all commands.
-    leader = start_members(system, delay_s=0.001)
-    system.spawn(live.Client, "client")
-    took_ns = system.ask("client", live.Load(leader=leader, outstanding=outstanding, for_s=0.2), timeout_s=5.0)
+    with Replicated(system, "bench", Counter, link=LinkPolicy(delay_s=0.001)) as group:
+        group.call(None)
+        took_ns = load_from_actor(group, None, outstanding, 0.2)
     # One way to the followers and one back; both clocks' ends may cut a round off.
     assert set(took_ns) == {2_000_000}
     assert 99 * outstanding <= len(took_ns) <= 101 * outstanding
@@ -130,9 +124,12 @@ def test_a_leader_that_was_killed_returns_and_has_what_was_committed_without_it(
     with Processes() as processes:
         if not processes.is_there:
             pytest.skip("pyzmq is not installed")
-        leader = processes.leader()
-        failover.killed(processes, 0)
-        assert processes.ask(leader, verb="commit") == 2
+        leader, secret = processes.describe_access()
+        with ReplicatedClient("bench", [leader], secret=secret) as client:
+            for fault in failover.FAULTS.values():
+                failover.time_failover(processes, client, fault)
+            assert client.read("key", 60, member=leader) == failover.COMMAND[1]
+            assert client.call(failover.COMMAND, 60) == 5
 
 
 def test_each_size_of_a_growing_cluster_has_its_figures(monkeypatch: pytest.MonkeyPatch) -> None:
