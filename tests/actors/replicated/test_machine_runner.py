@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from raftyard.actors import Virtual
-from raftyard.actors.replicated.machine_runner import MachineRunner, Work
+from raftyard.actors.replicated.machine_runner import MachineRunner, Patience, Work
 
 READS = [f"read {number}" for number in range(5)]
 
@@ -22,7 +22,7 @@ def done_if(meanwhile: Callable[[Virtual, list[str]], object]) -> list[str]:
 
         system.spawn(MachineRunner, "runner", "member")
         for name in READS:
-            system.send("runner", Work(lambda name=name: read(name), print, is_read=True))
+            system.send("runner", Work(lambda name=name: read(name), print, Patience(0, 60)))
         system.run(1)
     return done
 
