@@ -10,6 +10,8 @@ import sys
 import time
 import urllib.request
 from collections.abc import Callable
+from contextlib import closing, suppress
+from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Self
@@ -118,3 +120,14 @@ def until(holds: Callable[[], bool]) -> None:
             raise RuntimeError(f"not within {PATIENCE_S:g} s")
         # Asking costs the server time that it needs to get there.
         time.sleep(max(0.02, waited_s / 50))
+
+
+def read_page(port: int) -> str:
+    """Return the front page on a local port, or an empty string if nobody answers. A connection is given up quickly,
+    because the kernel only repeats its first packet after a second, which would count as downtime."""
+    with suppress(OSError, HTTPException), closing(HTTPConnection("127.0.0.1", port, timeout=0.05)) as connection:
+        connection.connect()
+        connection.sock.settimeout(30)
+        connection.request("GET", "/")
+        return connection.getresponse().read().decode()
+    return ""

@@ -30,7 +30,6 @@ class Swarm:
             # Docker refuses swarm mode together with --live-restore.
             self._restart("--live-restore=false")
             self._docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2377")
-            self._docker("network", "create", "--driver", "overlay", "web")
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -54,7 +53,7 @@ class Swarm:
         """A service of one replica with a port of the machine. Without IPVS, only a port of the host works."""
         publish = f"published={port},target=80,mode=host"
         delay = f"{RESTART_DELAY_S}s"
-        self._create("web", ("--publish", publish, "--network", "web", "--restart-delay", delay), command)
+        self._create("web", ("--publish", publish, "--restart-delay", delay), command)
 
     def _create(self, name: str, options: tuple[str, ...], command: tuple[str, ...]) -> None:
         usual = ("--detach", "--no-resolve-image", "--stop-signal", "KILL", "--name", name)

@@ -1,4 +1,4 @@
-"""Reading and searching a long log through REST, beside `docker compose logs` of the same container."""
+"""Reading and searching a long log with `raftyard logs`, beside `docker compose logs` of the same container."""
 
 from __future__ import annotations
 
@@ -8,14 +8,13 @@ import subprocess
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO, Any
-from urllib.request import ProxyHandler, Request, build_opener
 
 from raftyard.actors.projects.loader import reference_loader
 
@@ -30,6 +29,7 @@ _WRITER = (
     "echo finished; exec sleep 9999"
 )
 _PROBE_S = 0.1
+_RAFTYARD = str(Path(sys.executable).with_name("raftyard"))
 
 
 def run(options: Options) -> dict[str, Any]:
@@ -47,12 +47,12 @@ def run(options: Options) -> dict[str, Any]:
 def _measure(compose: Sequence[str], lines: int, runs: int) -> dict[str, Any]:
     times: dict[str, list[float]] = defaultdict(list)
     with Server("container") as server, _deploy_writer(server, lines) as folder:
-        until(lambda: _count_in_command([*compose, "logs", "--tail", "1"], folder, b"finished") == 1)
+        count = partial(_count_in_command, folder, server.client_environment())
+        until(lambda: count([*compose, "logs", "--tail", "1"], b"finished") == 1)
         jobs = {
-            "compose_start_s": (partial(_count_in_command, [*compose, "logs", "--tail", "0"], folder), 0),
-            "compose_s": (partial(_count_in_command, [*compose, "logs"], folder), lines),
-            "read_s": (partial(_count_in_response, server, "tail=all"), lines),
-            "search_s": (partial(_count_in_response, server, f"search={_FIRST}"), 1),
+            "compose_s": (partial(count, [*compose, "logs"]), lines),
+            "read_s": (partial(count, [_RAFTYARD, "logs", "--tail", "all"]), lines),
+            "search_s": (partial(count, [_RAFTYARD, "logs", "--grep", _FIRST]), 1),
         }
         probes = _Probes(server)
         for _ in range(runs):
@@ -60,11 +60,10 @@ def _measure(compose: Sequence[str], lines: int, runs: int) -> dict[str, Any]:
                 times[name].append(probes.time(count_lines, expected))
             talk(f"{lines:,} lines: " + ", ".join(f"{name} {values[-1]:.2f}" for name, values in times.items()))
     samples = {name: sample(values) for name, values in times.items()}
-    compose_s = {"median": samples["compose_s"]["median"] - samples["compose_start_s"]["median"]}
     return samples | {
         "lines": lines,
-        "read_of_compose": _ratio(samples["read_s"], compose_s),
-        "search_of_compose": _ratio(samples["search_s"], compose_s),
+        "read_of_compose": _ratio(samples["read_s"], samples["compose_s"]),
+        "search_of_compose": _ratio(samples["search_s"], samples["compose_s"]),
         "server_growth_mib": round(max(probes.memory_mib) - probes.memory_mib[0], 1),
         "other_request_s": sample(probes.answer_s),
     }
@@ -108,23 +107,15 @@ def _deploy_writer(server: Server, lines: int) -> Iterator[str]:
     }
     with TemporaryDirectory() as folder:
         Path(folder, "compose.yaml").write_text(json.dumps({"name": "logs", "services": {"web": web}}), "utf-8")
-        command = [Path(sys.executable).with_name("raftyard"), "up"]
+        command = [_RAFTYARD, "up"]
         subprocess.run(command, cwd=folder, env=server.client_environment(), input=b"", capture_output=True, check=True)
         yield folder
 
 
-def _count_in_command(command: Sequence[str], folder: str, mark: bytes = _MARK) -> int:
-    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE) as process:
+def _count_in_command(folder: str, environment: Mapping[str, str], command: Sequence[str], mark: bytes = _MARK) -> int:
+    with subprocess.Popen(command, cwd=folder, env=environment, stdout=subprocess.PIPE) as process:
         assert process.stdout is not None
         return _count(process.stdout, mark)
-
-
-def _count_in_response(server: Server, query: str) -> int:
-    environment = server.client_environment()
-    url = f"{environment['RAFTYARD_API']}/clusters/0/services/logs_web/logs?{query}"
-    request = Request(url, headers={"Authorization": f"Bearer {environment['RAFTYARD_TOKEN']}"})
-    with build_opener(ProxyHandler({})).open(request, timeout=60) as response:
-        return _count(response, _MARK)
 
 
 def _count(stream: IO[bytes], mark: bytes) -> int:

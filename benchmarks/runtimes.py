@@ -12,14 +12,13 @@ import os
 import socket
 import subprocess
 import time
-import urllib.request
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import Any
 
 from . import Options, number, proxy, sample, talk
-from ._server import SLEEP, Server, until
+from ._server import SLEEP, Server, read_page, until
 from ._swarm import RESTART_DELAY_S, Swarm
 
 IMAGE = "busybox:1"
@@ -71,21 +70,12 @@ def processes_alone_s(many: int) -> float:
 
 def successor_s(engine: Engine, label: str, port: int) -> float:
     """From the end of a service's only replica until the next one answers."""
-    until(lambda: bool(answer(port)))
-    before = answer(port)
+    until(lambda: bool(read_page(port)))
+    before = read_page(port)
     engine.kill(label)
     begin = time.monotonic()
-    until(lambda: answer(port) not in ("", before))
+    until(lambda: read_page(port) not in ("", before))
     return time.monotonic() - begin
-
-
-def answer(port: int) -> str:
-    """Who answers there; nothing if nobody does."""
-    try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=5) as page:
-            return str(page.read().decode())
-    except OSError:
-        return ""
 
 
 def run(options: Options) -> dict[str, Any]:

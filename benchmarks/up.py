@@ -10,9 +10,8 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager
 from functools import partial
-from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -21,7 +20,7 @@ from raftyard.actors.projects.loader import reference_loader
 from raftyard.actors.state.specs.service import UpdatePolicy
 
 from . import Options, UsageError, number, sample, talk
-from ._server import Server, until
+from ._server import Server, read_page, until
 from .rest import free_ports
 
 PROJECTS = ("plain", "layered", "release", "release_all", "files")
@@ -174,10 +173,7 @@ def _has_version(port: int, version: int, released: Future[float]) -> bool:
     """Check whether a website answers with this version. Raises RuntimeError if its release has failed."""
     if released.done():
         released.result()
-    with suppress(OSError, HTTPException), closing(HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
-        connection.request("GET", "/")
-        return connection.getresponse().read().decode() == str(version)
-    return False
+    return read_page(port) == str(version)
 
 
 def _show_round(name: str, times: dict[str, list[float]]) -> None:
