@@ -69,7 +69,8 @@ def as_deployment(tables: ClusterTables, command: c.CreateTemporaryService) -> c
     """Return the deployment that would add the source of a command from a file. The same checks apply to both."""
     assert command.spec is not None
     spec = msgspec.structs.replace(_change_source_spec(command.spec, command), ports=(), domains=(), depends_on={})
-    others = [service.name for service in tables.services.of_stack(command.stack) if service.name != command.source]
+    members = [service.name for service in tables.services.of_stack(command.stack) if not is_temporary(service.spec)]
+    others = [name for name in members if name != command.source]
     return c.PutStack(name=command.stack, services=((command.source, spec),), keeps=tuple(others))
 
 

@@ -272,7 +272,7 @@ def test_run_starts_the_only_server_and_the_service_waits_for_it():
         yard.run(3)
         assert (yard.there(), problems(yard)) == ([f"{temporary} on node_0"], ["second-database"])
         yard.ask(RemoveService(service=temporary))
-        yard.run(4)
+        yard.run(14)  # The command gets its grace period.
         assert (yard.there(), problems(yard)) == (["shop_db on node_0"], [])
 
 
