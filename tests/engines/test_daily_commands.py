@@ -142,3 +142,4 @@ def test_down_deletes_the_volumes_that_an_earlier_down_has_kept(shop: TwinProjec
     for command, left in [("down", {"shop_cache"}), ("--profile tools down", set())]:
         shop.run(f"raftyard {command} --volumes --yes")
         assert {"shop_data", "shop_cache"}.intersection(shop.run("docker volume ls --quiet").split()) == left
+    assert (shop.folder / "work/log").exists()
