@@ -24,7 +24,8 @@ class WaitingLine:
         """Return the keys whose turn has come since the last call."""
         # Containers from different versions of a file can form a circle.
         is_circle = not self._ready and len(self._blocked) == self._unfinished
-        ready, self._ready = list(self._blocked) if is_circle else self._ready, []
+        ready = list(self._blocked) if is_circle else self._ready
+        self._ready = []
         for name in ready:
             del self._blocked[name]
         return ready
