@@ -71,7 +71,8 @@ def start_services(
 
     def has_ended(name: str) -> bool:
         # After a failed release, the previous versions must start although its job fails again.
-        if not timeout_s or name not in awaited or name not in started or update_state(known[name]) == "paused":
+        is_known_failure = update_state(dict(known[name])) == "paused"
+        if not timeout_s or name not in awaited or name not in started or is_known_failure:
             return True
         state = _read_verdict(client, started[name])["state"]
         if state == "in-progress" and time.monotonic() < deadline_s:
