@@ -27,6 +27,7 @@ from raftyard.api import Client
 from raftyard.api.calling import http_client, polling
 from raftyard.cli import main
 from raftyard.cli.output import rollout
+from raftyard.cli.stacks import ordered_changes, starting, stopping
 
 SHAPE = {"nodes": 3, "engine": {"per_node": True}}
 SERVICES = ("shop_db", "shop_tools", "shop_web")
@@ -57,7 +58,7 @@ class Clock:
 def open_cluster() -> Iterator[Yard]:
     """Three nodes with their own engines, which are in the same state every time."""
     with Yard(clock="virtual", shape=SHAPE, port=0) as yard, pytest.MonkeyPatch.context() as patch:
-        for module in (http_client, polling, rollout):
+        for module in (http_client, polling, rollout, ordered_changes, starting, stopping):
             patch.setattr(module, "time", Clock(yard))
         patch.setattr(http_client, "monotonic", Clock(yard).monotonic)
         patch.setattr(loader, "reference_loader", lambda: None)
