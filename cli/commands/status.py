@@ -17,6 +17,7 @@ from ..client.declaring import shown_as
 from ..output.health import EXIT_CODES, ask_status, describe_status, summary
 from ..output.printing import Rows
 from ..output.tables import SERVICES
+from ..stacks.old_copies import list_old_copies
 from ..stacks.options import with_selection
 from ..stacks.selection import Selection
 
@@ -108,7 +109,7 @@ def status(client: Client, selection: Selection) -> Status:
         services = client.all("services")["results"]
         if "selected" in answer and (others := _list_other_stacks(services, answer["selected"])):
             answer["other_stacks"] = others
-        if copies := selection.find_old_copies(client, answer.get("selected", services)):
+        if copies := list_old_copies(client, selection.sources, answer.get("selected", services)):
             answer["changed_files"] = [line for old in copies for line in old.lines]
         if warnings := _check_firewall(client, services):
             answer["firewall"] = warnings

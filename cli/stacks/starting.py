@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from raftyard.actors.rollouts.progress import update_state
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.api.calling.rollouts import read_rollout
 from raftyard.api.client import Client
@@ -71,7 +70,7 @@ def start_services(
 
     def has_ended(name: str) -> bool:
         # After a failed release, the previous versions must start although its job fails again.
-        is_known_failure = update_state(dict(known[name])) == "paused"
+        is_known_failure = "update" in known[name] and known[name]["update"]["state"] == "paused"
         if not timeout_s or name not in awaited or name not in started or is_known_failure:
             return True
         state = _read_verdict(client, started[name])["state"]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..rules import Rules
-from ..services.temporary import as_deployment
+from ..tables.command_sources import as_deployment
 from ..tables.kept_settings import complete_stack
 from ..tables.volume_places import anonymous_places
 from ..values import commands as c

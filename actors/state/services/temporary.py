@@ -11,6 +11,7 @@ from ..specs.containers import Healthcheck
 from ..specs.redaction import with_credentials_of
 from ..specs.service import TEMPLATE, TEMPORARY, RestartPolicy, ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables
+from ..tables.command_sources import as_deployment, change_source_spec
 from ..tables.kept_settings import complete_stack
 from ..tables.services import Service
 from ..values import commands as c
@@ -37,7 +38,7 @@ def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryServ
     if command.spec is not None:
         return _create_from_file(tables, change, command)
     source = tables.services.known(command.source)
-    spec = _change_source_spec(source.spec, command)
+    spec = change_source_spec(source.spec, command)
     if spec != source.spec:
         _check_as_deployment(tables, change, source, spec)
         spec = with_credentials_of(spec, source.spec, tables.rules)
@@ -65,15 +66,6 @@ def _create_from_file(tables: ClusterTables, change: Change, command: c.CreateTe
     return Outcome(services=True, version=service.version)
 
 
-def as_deployment(tables: ClusterTables, command: c.CreateTemporaryService) -> c.PutStack:
-    """Return the deployment that would add the source of a command from a file. The same checks apply to both."""
-    assert command.spec is not None
-    spec = msgspec.structs.replace(_change_source_spec(command.spec, command), ports=(), domains=(), depends_on={})
-    members = [service.name for service in tables.services.of_stack(command.stack) if not is_temporary(service.spec)]
-    others = [name for name in members if name != command.source]
-    return c.PutStack(name=command.stack, services=((command.source, spec),), keeps=tuple(others))
-
-
 def _spec_for_command(tables: ClusterTables, name: str, source: ServiceSpec, *, has_replicas: bool) -> ServiceSpec:
     """Build the spec of a temporary service for a user. Its stop settings apply to the command."""
     if source.cluster is not None:
@@ -91,19 +83,6 @@ def _spec_for_command(tables: ClusterTables, name: str, source: ServiceSpec, *, 
         stop_signal=source.stop_signal,
         stop_grace_period_s=source.stop_grace_period_s,
     )
-
-
-def _change_source_spec(spec: ServiceSpec, command: c.CreateTemporaryService) -> ServiceSpec:
-    """Give a spec the image and the variables of the command, if that has any."""
-    if command.image:
-        is_local = command.image.startswith("sha256:")
-        pull_policy = "missing" if is_local else spec.pull_policy
-        spec = msgspec.structs.replace(spec, image=command.image, pull_policy=pull_policy)
-    if command.env is not None:
-        unset = tuple([name for name in spec.engine_options.unset_env if name not in command.env])
-        options = msgspec.structs.replace(spec.engine_options, unset_env=unset)
-        spec = msgspec.structs.replace(spec, env=command.env, engine_options=options)
-    return spec
 
 
 def _check_as_deployment(tables: ClusterTables, change: Change, source: Service, spec: ServiceSpec) -> None:
