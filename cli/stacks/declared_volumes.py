@@ -8,7 +8,7 @@ from typing import Any
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.sources import Sources
-from raftyard.actors.state.specs.directories import is_directory
+from raftyard.actors.state.specs.volumes import name_of
 
 from .selection import describes_stack
 
@@ -28,5 +28,5 @@ def list_declared_volumes(sources: Sources, stack: Mapping[str, Any]) -> set[str
         services = read_stack(stack["name"], document).services
     except (WrongFile, OSError, InvalidRequest):
         return None
-    mounts = [mount for _, spec in services for mount in spec.volumes]
-    return {mount.source for mount in mounts if not (mount.external or is_directory(mount.source))}
+    mounts = [mount for _, spec in services for mount in spec.volumes if mount.type == "volume"]
+    return {name_of(mount, stack["name"]) for mount in mounts if mount.source and not mount.external}

@@ -108,7 +108,7 @@ def test_the_first_request_after_start_and_restart_gets_the_current_answer(shop:
             shop.run(f"raftyard {command}")
         assert {visit() for _ in range(10)} == {answer}
         assert read_start("db") < read_start("web")
-    assert "unchanged" in shop.run("raftyard up")
+    assert "is up to date" in shop.run("raftyard up")
 
 
 @pytest.mark.release("twin")
