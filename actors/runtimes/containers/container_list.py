@@ -82,6 +82,7 @@ class ContainerList:
         with self._api.client() as client:
             stream = client.events(filters={"type": ["container", "network", "volume"]}, decode=True)
         self._event_s = time.monotonic()
+        self._ended.clear()  # Any of them may have started while nobody listened.
         news: SimpleQueue[bool] = SimpleQueue()
 
         def listen() -> None:

@@ -37,6 +37,17 @@ def test_a_container_that_the_list_shows_as_running_has_ended_after_that_event(t
         assert [(replica.state, replica.exit_code) for replica in runtime.list_replicas()] == [("ended", 3)]
 
 
+def test_a_stopped_container_is_not_inspected_for_each_list(tmp_path):
+    with FakeEngine(tmp_path) as engine:
+        runtime = engine.runtime()
+        id = runtime.create(wanted())
+        engine.set_state(id, "exited")
+        engine.answers["GET /events"] = 200, {"Action": "die", "Actor": {"ID": id}}
+        list(runtime.events())
+        engine.answers[f"GET /containers/{id}/json"] = 404, {"message": "an inspection would drop it from the list"}
+        assert [replica.state for replica in runtime.list_replicas()] == ["ended"]
+
+
 def test_a_container_that_only_the_list_still_has_is_gone(tmp_path):
     with FakeEngine(tmp_path) as engine:
         runtime = engine.runtime()
