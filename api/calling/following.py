@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Generator, Iterator
-from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from threading import Lock, Thread, current_thread
 from typing import Any, Self, TypeVar
@@ -79,6 +78,8 @@ class _Reader(Thread):
     """Makes one blocking call for asyncio."""
 
     def __init__(self, call: Callable[[], Any], clean_up: Callable[[], None]) -> None:
+        from concurrent.futures import Future  # It imports `logging`, which would slow every command down.
+
         super().__init__(name="raftyard-following", daemon=True)
         self.result: Future[Any] = Future()
         self.result.set_running_or_notify_cancel()

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from typing import Any
 
@@ -16,8 +17,9 @@ from raftyard.actors.runtimes.containers.compose_containers import (
 from raftyard.actors.runtimes.containers.endpoints import read_endpoint
 from raftyard.api.calling.polling import wait_until
 from raftyard.projects.local_engine import LocalEngine
-from raftyard.projects.ordering import find_dependents, run_in_order
+from raftyard.projects.ordering import WaitingLine, find_dependents
 
+MAX_AT_ONCE = 32
 MAX_HEALTH_WAIT_S = 60.0
 _DEFAULT_GRACE_S = 10
 
@@ -38,7 +40,7 @@ class ComposeProject:
     def release(self) -> None:
         """Stop the containers and rename them, which frees their names and marks their anonymous volumes as available
         to the replicas."""
-        run_in_order(find_dependents(self._list_dependencies()), self._stop_container)
+        _run_in_order(find_dependents(self._list_dependencies()), self._stop_container)
         with self._engine.docker() as docker:
             for container in self._containers.values():
                 if not container.is_offer:
@@ -71,12 +73,12 @@ class ComposeProject:
             for container in self._engine.list_compose_containers(self._name):
                 if container.id in self._containers and container.is_offer:
                     docker.rename(container.id, container.name.removesuffix(OFFER))
-        run_in_order(self._list_dependencies(), self._start_container)
+        _run_in_order(self._list_dependencies(), self._start_container)
 
     def remove(self) -> None:
         """Remove the containers, but not their volumes. Containers with `restart: always` would otherwise start again
         after a reboot."""
-        run_in_order(dict.fromkeys(self._containers, ()), self._remove_container)
+        _run_in_order(dict.fromkeys(self._containers, ()), self._remove_container)
 
     def list_unadopted_volumes(self) -> list[tuple[str, str, str]]:
         """List the anonymous volumes that no replica continues with, as (service, path, volume)."""
@@ -138,3 +140,15 @@ class ComposeProject:
         """Return the settings that containers had in a network, by their IDs."""
         joined = {id: details["NetworkSettings"]["Networks"] for id, details in self._details.items()}
         return {id: endpoints[network] for id, endpoints in joined.items() if network in endpoints}
+
+
+def _run_in_order(waits_for: Mapping[str, Collection[str]], act: Callable[[str], None]) -> None:
+    """Call `act` for each key of `waits_for`, once the calls for all keys that it waits for have returned."""
+    line = WaitingLine(waits_for)
+    running: dict[Future[None], str] = {}
+    with ThreadPoolExecutor(MAX_AT_ONCE) as pool:
+        while line:
+            running |= {pool.submit(act, name): name for name in line.take_ready()}
+            for future in wait(running, return_when=FIRST_COMPLETED).done:
+                future.result()
+                line.finish(running.pop(future))

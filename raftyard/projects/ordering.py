@@ -1,11 +1,8 @@
-"""Acts on services in the order of their dependencies, and on independent ones at the same time."""
+"""Orders services by their dependencies."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
-
-MAX_AT_ONCE = 32
 
 
 class WaitingLine:
@@ -37,18 +34,6 @@ class WaitingLine:
                 self._blocked[follower].remove(name)
                 if not self._blocked[follower]:
                     self._ready.append(follower)
-
-
-def run_in_order(waits_for: Mapping[str, Collection[str]], act: Callable[[str], None]) -> None:
-    """Call `act` for each key of `waits_for`, once the calls for all keys that it waits for have returned."""
-    line = WaitingLine(waits_for)
-    running: dict[Future[None], str] = {}
-    with ThreadPoolExecutor(MAX_AT_ONCE) as pool:
-        while line:
-            running |= {pool.submit(act, name): name for name in line.take_ready()}
-            for future in wait(running, return_when=FIRST_COMPLETED).done:
-                future.result()
-                line.finish(running.pop(future))
 
 
 def find_dependents(depends_on: Mapping[str, Collection[str]]) -> dict[str, list[str]]:
