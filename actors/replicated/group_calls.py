@@ -83,21 +83,22 @@ class GroupCalls:
     def _user_errors(self, within_s: float, *, is_command: bool = False) -> Iterator[None]:
         """Convert errors about the group's actor to the errors that callers expect."""
         check_timeout(within_s)
+        effect = "it is unknown whether the command was applied" if is_command else "a read changes nothing"
         try:
             yield
         except AskTimeout:
             raise TimedOut(
-                f"{self.name} did not answer in {within_s:g} s; it is unknown whether the command was applied",
+                f"{self.name} did not answer in {within_s:g} s; {effect}",
                 hint="if an actor of this program blocks, give it `dedicated_thread = True`; "
                 "a command in a session can be retried",
             ) from None
         except MailboxFull:
             raise QueueFull(f"{self.name} has too many waiting messages; the command was not accepted") from None
         except ActorCrashed as crash:
-            raise TimedOut(f"{self.name} has restarted; it is unknown whether the command was applied") from crash
+            raise TimedOut(f"{self.name} has restarted; {effect}") from crash
         except NoSuchActor as end:
             if is_command and end.was_handled:
-                raise TimedOut(f"{self.name} was closed; it is unknown whether the command was applied") from end
+                raise TimedOut(f"{self.name} was closed; {effect}") from end
             raise
 
     def session(self, name: str, answered: int = 0) -> Session:

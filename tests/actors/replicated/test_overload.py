@@ -79,11 +79,14 @@ def slow(monkeypatch: pytest.MonkeyPatch) -> Iterator[Replicated]:
         yield group
 
 
-def offer(group: Replicated, kind: type[ApplyCommand | ReadState], load: float, for_s: float) -> list:
+def offer(
+    group: Replicated, kind: type[ApplyCommand | ReadState], load: float, for_s: float, *, has_sessions: bool = False
+) -> list:
     """Send numbered requests at this multiple of the capacity, and return their promises once all are settled."""
     promises = []
     for number in range(round(for_s * load / WORK_S)):
-        promises.append(group.system.ask_later(group.actor, kind.of(number)))
+        session = {"session": f"client {number}", "sequence": 1} if has_sessions else {}
+        promises.append(group.system.ask_later(group.actor, kind.of(number, **session)))
         group.system.run(WORK_S / load)
     group.system.run(5)
     assert all(promise.kept for promise in promises)
@@ -99,9 +102,10 @@ def test_too_many_reads_are_answered_at_the_capacity_and_none_runs_twice_or_late
     assert len(Slow.reads) <= 1.1 * len(answered)
 
 
+@pytest.mark.parametrize("has_sessions", [False, True])
 @pytest.mark.parametrize("load", [2, 5])
-def test_too_many_commands_are_answered_at_the_capacity_and_the_others_are_refused(slow: Replicated, load: int) -> None:
-    promises = offer(slow, ApplyCommand, load, 20)
+def test_too_many_commands_are_answered_at_the_capacity_and_the_others_are_refused(slow, load, has_sessions) -> None:
+    promises = offer(slow, ApplyCommand, load, 20, has_sessions=has_sessions)
     answered = [number for number, promise in enumerate(promises) if promise.error is None]
     assert len([number for number in answered if number >= len(promises) / 2]) >= 0.95 * 10 / WORK_S
     assert {type(promise.error) for promise in promises} == {type(None), QueueFull}
