@@ -21,6 +21,8 @@ from .term import Term
 
 MAX_UNREPORTED = 16
 """After this many entries, the leader lets the state drop the events that have been reported."""
+MAX_CLOCK_LAG_MS = 1_000
+"""By how much the time of a client's command may be too early."""
 
 
 class ControlLoop:
@@ -37,6 +39,8 @@ class ControlLoop:
         self._proposal_index: int | None = None
         """The index of the proposal's last entry, once Raft has accepted it."""
         self._logged_index = 0
+        self._updated_ms = 0
+        """The time that `update_clock` has last proposed."""
 
     def start(self) -> None:
         self.term.ticks.wait_until(NOW)
@@ -104,6 +108,17 @@ class ControlLoop:
             due.append(commands.Told(index=self._logged_index))
         return due
 
+    def update_clock(self) -> None:
+        """Advance the clock in the log before a client's command, which would otherwise get the time of the last
+        change. This is separate from the loop's proposal, because nothing waits for it."""
+        if not self.term.is_caught_up:
+            return
+        now_ms = self.term.clock_ms()
+        if now_ms - max(self._leader.state.clock_ms(), self._updated_ms) > MAX_CLOCK_LAG_MS:
+            self._updated_ms = now_ms
+            command = commands.PassTime(term=self.term.number, clock_ms=now_ms)
+            self._leader.step(Propose(payloads=(_encode(command),), ref=self._leader.new_ref()))
+
     # -- the proposal ----------------------------------------------------------------------------------------
 
     @property
@@ -116,8 +131,7 @@ class ControlLoop:
         allowed = [command for command in due if commands.rules_for(command) <= self._leader.state.rules]
         if allowed:
             self._proposal = self._leader.new_ref()
-            payloads = tuple(sessions.encode("", 0, commands.encode(command)) for command in allowed)
-            self._leader.step(Propose(payloads=payloads, ref=self._proposal))
+            self._leader.step(Propose(payloads=tuple(map(_encode, allowed)), ref=self._proposal))
 
     def on_accepted(self, accepted: Accepted) -> None:
         """Note where in the log the proposal ends. The next proposal waits until that entry is applied."""
@@ -133,3 +147,7 @@ class ControlLoop:
         self._proposal, self._proposal_index = 0, None
         for controller in self._overriding[Controller.on_proposal_ended]:
             controller.on_proposal_ended(is_applied=is_applied)
+
+
+def _encode(command: commands.Command) -> bytes:
+    return sessions.encode("", 0, commands.encode(command))

@@ -20,6 +20,9 @@ class RaftConfig(msgspec.Struct, frozen=True, kw_only=True):
     lease_reads: bool = False
     """A leader that a quorum has just answered serves reads without asking again (§6.4.1). Requires check_quorum, and
     clocks whose speeds differ by no more than clock_drift. Otherwise, reads may be outdated."""
+    unconfirmed_reads: bool = False
+    """A leader answers reads without any message, so that they do not change a simulated run. This is only correct if
+    all members share a virtual clock, and readers ask the newest leader, as the front door of a cluster does."""
     clock_drift: float = 0.1
     """The maximum relative difference between the speeds of two members' clocks."""
     max_inflight_messages: int = 128

@@ -24,7 +24,7 @@ from raftyard.actors.system import AskTimeout, Live, Promise, SystemClosed, Virt
 from raftyard.actors.units import ns_from_s
 from raftyard.api.errors import Conflict
 
-from ..server.simulated_time import SimulatedTime
+from ..server.simulated_time import SimulatedTime, with_traceless_reads
 
 TURN_S = 0.1
 """In real time: the interval at which timed faults and lasting conditions are checked."""
@@ -117,7 +117,8 @@ class VirtualStage(SimulatedTime):
         """Start the cluster of the simulation. It takes nothing from this machine, so that runs are reproducible."""
         names = "host", "port", "first_port", "ports", "tokens", "keeps_history"
         served = {name: getattr(settings, name) for name in names}
-        self.simulation.orchestrator_settings = replace(self.simulation.orchestrator_settings, **served)
+        own = with_traceless_reads(self.simulation.orchestrator_settings)
+        self.simulation.orchestrator_settings = replace(own, **served)
         self.simulation.start()
 
     def ask(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:

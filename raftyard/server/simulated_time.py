@@ -9,14 +9,16 @@ differently.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from threading import Event, RLock, Thread
 from typing import Any
 
 from msgspec.structs import replace
 
+from raftyard.actors.errors import Unavailable
 from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrator
 from raftyard.actors.real_time import monotonic
-from raftyard.actors.requests import SubmitServiceCall
+from raftyard.actors.requests import DescribeRollout, SubmitServiceCall
 from raftyard.actors.system import Event as LogEvent, Promise, Virtual
 from raftyard.api.schemas import ClockView
 
@@ -26,8 +28,13 @@ SLICE_NS = 50_000_000
 """The simulated time after which the thread checks whether its turn is over."""
 STEP_S = 1.0
 """The maximum duration of a step."""
-QUESTIONS = ("Describe", "List", "AskNode")
-"""Messages with these names change nothing, so they are not repeated."""
+MAX_CHANGE_S = 5.0
+"""How far a change may advance paused time to get its answer."""
+
+
+def with_traceless_reads(settings: OrchestratorSettings) -> OrchestratorSettings:
+    """Change the settings of simulated clusters, so that reading them does not change what happens."""
+    return replace(settings, raft=replace(settings.raft, unconfirmed_reads=True))
 
 
 class SimulatedTime:
@@ -57,7 +64,7 @@ class SimulatedTime:
 
     def start_clusters(self, settings: OrchestratorSettings) -> None:
         """Start an orchestrator with these settings, as in `start`."""
-        self.start(lambda system: start_orchestrator(system, settings))
+        self.start(partial(start_orchestrator, settings=with_traceless_reads(settings)))
 
     # -- the part of System that ActorClusters needs
 
@@ -72,15 +79,25 @@ class SimulatedTime:
         return self._system.wall_ns + 1000 * self._rewinds
 
     def ask_later(self, name: str, message: Any, *, is_waiting: bool = False) -> Promise:
-        """See System.ask_later. Requests that take no simulated time are answered even while it is paused."""
+        """See System.ask_later. Requests are answered even while time is paused. Only a change can advance it."""
         if isinstance(message, SubmitServiceCall) and self._speed < 1:
             message = replace(message, waits_for_log=False)  # The commit could take any amount of real time.
         with self._lock:
             promise = self._system.ask_later(name, message)
-            if not type(message).__name__.startswith(QUESTIONS):
+            is_question = type(message).__name__.startswith(("Describe", "List", "AskNode"))
+            if not is_question or isinstance(message, DescribeRollout):  # A verdict can add to the log.
                 self._changes.append((self._system.now_ns, name, message))
             self._system.run(0.0)
+            if not self._speed and is_question:
+                promise.fail(Unavailable("the answer needs time, which is paused", hint="take a step, or let it run"))
+            elif not self._speed:
+                self._run_until(lambda: promise.kept, MAX_CHANGE_S)
             return promise
+
+    def _run_until(self, is_done: Callable[[], bool], within_s: float) -> None:
+        """Run until something is done, and then finish that instant, as a repetition of the run does."""
+        self._system.run_until(is_done, within_s)
+        self._system.run(0.0)
 
     def ask(self, name: str, message: Any, timeout_s: float = 5.0) -> Any:
         """See System.ask; the timeout is in real time."""
@@ -117,7 +134,7 @@ class SimulatedTime:
         with self._lock:
             self._speed = 0.0
             before = self.events.last_seq
-            self._system.run_until(lambda: self.events.last_seq > before, STEP_S)
+            self._run_until(lambda: self.events.last_seq > before, STEP_S)
 
     def rewind(self, to_ns: int) -> None:
         """Go back to an earlier time and pause. Later changes are undone."""

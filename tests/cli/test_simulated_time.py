@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
+from contextlib import closing
+from random import Random
 
 import pytest
 from falcon.testing import TestClient
 
-from raftyard.actors import OrchestratorSettings, start_orchestrator
+from raftyard.actors import OrchestratorSettings
 from raftyard.api.app import create_app
+from raftyard.api.operations import CLIENT_ROWS, CLUSTER_ROWS
 from raftyard.server.rest_to_actors import ActorClusters
 from raftyard.server.simulated_time import SimulatedTime
 
@@ -20,7 +24,7 @@ def time() -> Iterator[SimulatedTime]:
     """Paused at the start, so that only a test lets time pass."""
     made = SimulatedTime(seed=7)
     made.set_speed(0)
-    made.start(lambda system: start_orchestrator(system, OrchestratorSettings(nodes=3)))
+    made.start_clusters(OrchestratorSettings(nodes=3))
     yield made
     made.close()
 
@@ -95,3 +99,44 @@ def test_the_future_cannot_be_turned_back_to_and_real_time_not_at_all(client):
     assert real.simulate_get("/clock").json == {"clock": "live"}
     refused = real.simulate_patch("/clock", json={"speed": 2})
     assert (refused.status_code, refused.json["hint"]) == (409, "start the server with --clock virtual")
+
+
+SHOP = {"services": {"web": {"image": "web:1", "deploy": {"replicas": 9}, "volumes": ["/data"]}}}
+STORY = {
+    10: ("PUT", "stacks/shop", SHOP),
+    20: ("PUT", "connections", {"node_0": {"*": 0}, "*": {"node_0": 0}}),
+    30: ("PATCH", "services/shop_web", {"image": "web:2"}),
+    35: ("PUT", "connections", {"node_1": {"*": 0}, "node_2": {"*": 0}}),
+    50: ("PUT", "connections", {"*": {"*": 1}}),
+    60: ("POST", "nodes", {}),
+}
+NAMES = defaultdict(lambda: "1", cluster="0", service="shop_web", stack="shop", node="node_1")
+
+
+def play_story(seed: int, paths: list[str]) -> list[bytes]:
+    """Return the events of a run in which each of these paths is read at several random moments."""
+    chance = Random(seed)
+    with closing(SimulatedTime(seed)) as time:
+        time.set_speed(0)
+        time.start_clusters(OrchestratorSettings(nodes=5))
+        client = TestClient(create_app(ActorClusters(time), clock=time), headers={"Host": "localhost"})
+        moments = [(chance.randrange(70), path) for path in 4 * paths]
+        for step in range(70):
+            time.step()
+            if step in STORY:
+                method, path, body = STORY[step]
+                client.simulate_request(method, f"/clusters/0/{path}", json=body)
+            for path in [path for moment, path in moments if moment == step]:
+                assert client.simulate_get(path).status_code != 504, path
+        events = log(time)
+        time.rewind(time.now_ns)
+        assert log(time) == events
+        return events
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(3))
+def test_reading_does_not_change_what_happens(seed):
+    paths = [row.path.format_map(NAMES) for row in (*CLUSTER_ROWS, *CLIENT_ROWS) if row.method == "GET"]
+
+    assert play_story(seed, [*paths, "/metrics", "/readyz", "/clusters"]) == play_story(seed, [])

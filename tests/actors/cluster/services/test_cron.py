@@ -11,7 +11,7 @@ from checked_yard import CheckedYard
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.leader.services.cron_schedules import due_after, due_before, shown
-from raftyard.actors.requests import ChangeService, DescribeService, RemoveService
+from raftyard.actors.requests import ChangeService, DescribeService, RemoveService, RunService
 from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.system import Live, Virtual
 from raftyard.actors.system.virtual import EPOCH_NS
@@ -209,3 +209,13 @@ def test_a_time_of_day_follows_the_changes_of_the_clocks_with_and_without_second
 
     assert due_after_noon_of(2026, 3, 28) == ["2026-03-29T03:00:00+02:00", "2026-03-30T02:30:00+02:00"]
     assert due_after_noon_of(2026, 10, 24) == ["2026-10-25T02:30:00+02:00", "2026-10-26T02:30:00+01:00"]
+
+
+def test_a_run_by_hand_has_its_own_age_in_an_idle_cluster(yard: CheckedYard):
+    put(yard, schedule="0 0 29 2 *")
+    yard.run(600)
+
+    yard.ask(RunService(service="job"))
+    yard.run(3)
+
+    assert service(yard)["cron"]["last_run"]["age_s"] == pytest.approx(3, abs=0.1)
