@@ -47,6 +47,8 @@ def with_status(replica: ReplicaView, seen: Mapping[str, Any]) -> ReplicaView:
 
 
 def _describe_live(row: ReplicaView, seen: Mapping[str, Any]) -> None:
+    if row["state"] == "running":
+        row["age_s"] = max(row["age_s"] or 0, seen.get("uptime_s", 0))
     age, health, end = short_span(row["age_s"] or 0), seen.get("health"), row.get("last_end")
     if "paused_for" in seen:
         row |= {"status": f"up {age} (paused)", "reason": f"paused for a backup of {seen['paused_for']}"}

@@ -67,6 +67,8 @@ class TaskView(TypedDict):
     """The volume for whose backup it is paused."""
     engine_problem: NotRequired[str]
     """Present if its engine does not answer, so that these fields are only the last known ones."""
+    uptime_s: NotRequired[float]
+    """How long it has been running, according to its host."""
     start_s: NotRequired[float | None]
     """How long it needed to pass its health check and open its ports, if it has either, and its server saw it start."""
     usage: NotRequired[dict[str, float] | None]

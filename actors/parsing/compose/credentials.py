@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from ...state.specs.credentials import HIDDEN, hidden_text, hidden_values, names_credential
 from ...state.specs.redaction import redacted, with_credentials_of
+from ...state.specs.secrets_in_text import secrets_of
 from ...state.specs.service import ServiceSpec
 from ..errors import InvalidCall
 from ..yaml_document import Scalar, scalars_of
@@ -17,6 +18,12 @@ _COMMENT = re.compile(r"((?:^|\s)#[\s#-]*)(\S.*)")
 _VARIABLE = re.compile(r"\$(?:\w+|\{\w+(?::?\?[^}]*)?\})")
 """Matches a variable without a default value, which therefore contains no credential."""
 _SIGNS = str.maketrans(dict.fromkeys("\"'[]{},", " "))
+
+
+def hide_variables(variables: Mapping[str, str], specs: Iterable[ServiceSpec]) -> dict[str, str]:
+    """Hide the variables that are named like a credential, or whose value is one in these specs."""
+    credentials = frozenset(secrets_of(specs))
+    return {name: HIDDEN if value in credentials else value for name, value in hidden_values(variables).items()}
 
 
 def without_credentials(
@@ -68,13 +75,14 @@ def _hidden_comment(text: str) -> str:
 def _hidden(scalar: Scalar, before: str) -> str:
     """Hide a value by the same rules as responses do: by its key or, in a list, by the name before `=` or the option
     before it."""
-    if _VARIABLE.fullmatch(scalar.value):
-        return scalar.value
     if scalar.key:
-        return hidden_values({scalar.key: scalar.value})[scalar.key]
-    if before.startswith("-") and "=" not in before and names_credential(before) and scalar.value[:1] != "-":
-        return HIDDEN
-    return _hidden_line(scalar.value)
+        hidden = hidden_values({scalar.key: scalar.value})[scalar.key]
+    elif before.startswith("-") and "=" not in before and names_credential(before) and scalar.value[:1] != "-":
+        hidden = HIDDEN
+    else:
+        hidden = _hidden_line(scalar.value)
+    hides_only_variables = re.fullmatch(_VARIABLE.pattern.join(map(re.escape, hidden.split(HIDDEN))), scalar.value)
+    return scalar.value if hides_only_variables else hidden
 
 
 def _hidden_line(text: str) -> str:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ...state.specs.backups import keep_backup_additions
 from ...state.specs.kept_settings import keep_settings
-from ...state.specs.redaction import redacted
+from ...state.specs.redaction import redacted, with_credentials_of
 from ...state.specs.service import ServiceSpec, has_docker_ports, prepared_like, tidied
 from ...state.specs.taken_over import with_taken_over
 from ...state.specs.ties import with_tie
@@ -47,7 +47,7 @@ def _describes(read: StackSpec, specs: Mapping[str, ServiceSpec]) -> bool:
             spec = replace(spec, replicas=current.replicas)
         spec = prepared_like(spec, current.volumes)  # Earlier releases read the file without these settings.
         kept = replace(keep_settings(spec, current), backups=keep_backup_additions(spec.backups, current.backups))
-        if _without_additions(redacted(kept)) != _without_additions(current):
+        if _without_additions(redacted(with_credentials_of(kept, current))) != _without_additions(current):
             return False
     return True
 

@@ -91,10 +91,15 @@ def _describe_versions(service: ServiceFacts) -> str:
     new, old, replicas = service.running_new, service.running - service.running_new, service.replicas
     if not service.running:
         return "No replica is running."
+    is_rollback = service.update == "rollback_paused"
     if old and new:
-        runs = f"The previous version is running in {counted(old, 'replica')}, and the new one in {new:,}"
+        earlier, later = ("restored", "one from before the rollback") if is_rollback else ("previous", "new one")
+        runs = f"The {earlier} version is running in {counted(old, 'replica')}, and the {later} in {new:,}"
         return runs + (", so requests reach both." if service.has_clients else ".")
-    runs = "The new version is running" if new else "The previous version is still running"
+    if is_rollback:
+        runs = "The version from before the rollback is still running" if new else "The restored version is running"
+    else:
+        runs = "The new version is running" if new else "The previous version is still running"
     if new or old < replicas:
         runs += f" in {min(service.running, replicas):,} of {counted(replicas, 'replica')}"
     return runs + (", and gets all requests." if service.has_clients else ".")

@@ -197,6 +197,8 @@ class EngineQuestions:
             view["engine_problem"] = self._table.away
         if volume := self._volumes.find_pause(wanted):
             view["paused_for"] = volume
+        if tracked.running_since_ns is not None:
+            view["uptime_s"] = (self._context.now_ns() - tracked.running_since_ns) / NS_PER_S
         if tracked.ready_after_ns:
             view["start_s"] = round(max(tracked.ready_after_ns.values()) / NS_PER_S, 1)
         return view

@@ -34,6 +34,8 @@ class BackupJob(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     """The release that waits for this backup."""
     follows_restore: bool = False
     """Whether this backup is only made because a restore has gone back. Any other job may take its place."""
+    author: str = ""
+    """The name of the token that has asked for it."""
 
     @property
     def holds_replicas(self) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from ..rules import Rules
 from .records import StateEvent
 
 
@@ -21,6 +22,11 @@ class Change(msgspec.Struct):
     nodes: dict[int, None] = {}
     """The numbers of nodes whose assignments have changed. A dict preserves their order."""
     events: list[StateEvent] = []
+
+    @property
+    def job_author(self) -> str:
+        """The author to store with a job that ends in a later entry."""
+        return self.author if self.rules >= Rules.BACKUP_JOBS_HAVE_AUTHORS else ""
 
     def touch(self, nodes: list[int]) -> None:
         self.nodes.update(dict.fromkeys(nodes))

@@ -48,6 +48,7 @@ def start_job(tables: ClusterTables, change: Change, command: StartBackupJob) ->
         engine=engine,
         release=command.release,
         follows_restore=command.follows_restore,
+        author=change.job_author,
     )
     if prepares:
         job = msgspec.structs.replace(job, step="copy" if command.skips_before else "before")
@@ -88,6 +89,7 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
     if record is None or record.job is None or record.job.id != command.id:
         return Outcome(duplicate=True)
     job, problem = record.job, command.problem
+    change.author = job.author
     tables.backup_key = tables.backup_key or command.ssh_key
     has_steps, was_problem = tables.rules >= Rules.BACKUPS_HAVE_STEPS, record.problem
     if job.kind == "restore" and job.step == "before" and not problem:
@@ -117,6 +119,8 @@ def end_job(tables: ClusterTables, change: Change, command: EndBackupJob) -> Out
         record = _with_problem(record, job, problem, tables.rules)
     if job.kind == "backup" and not problem:
         record = msgspec.structs.replace(record, empty=command.empty, has_gone_back=False)
+        if tables.rules >= Rules.BACKUPS_END_RESTORE_PROBLEMS:
+            record = msgspec.structs.replace(record, restore_problem="")
         if not (job.release or job.follows_restore):  # These delete nothing.
             record = msgspec.structs.replace(record, cleanup_problem=command.cleanup_problem)
     tables.backups[command.volume] = msgspec.structs.replace(record, job=None, ended_ms=command.now_ms)

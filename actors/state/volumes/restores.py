@@ -78,6 +78,7 @@ def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume
         node=node,
         is_automatic=command.is_automatic,
         accepts_loss=command.accepts_loss,
+        author=change.job_author,
     )
     is_in_use = bool(tasks_with(tables, name).desired().on(nodes.ready))
     if is_in_use and not is_found and tables.rules >= Rules.RESTORES_HAVE_STEPS:

@@ -8,12 +8,11 @@ from wanted_replicas import wanted
 from raftyard.actors.ingress.ports.serving_replicas import published_ports
 from raftyard.actors.runtimes.interface import ObservedReplica
 from raftyard.actors.state.specs.service import HostPort
-from raftyard.actors.state.values.like_compose import LikeCompose
 
 
 def test_a_replica_in_the_additional_slot_of_a_release_has_the_number_that_ps_shows() -> None:
     replica = wanted(ports=(HostPort(published=8080, target=80, mode="ingress"),))
-    replica = replace(replica, slot=3, like_compose=LikeCompose(numbers={3: 2}))
+    replica = replace(replica, slot=3, other_number=2)
     seen = ObservedReplica(
         id="7", key=replica.key, kind="container", state="running", digest="d1", slot=3, address="172.17.0.2"
     )

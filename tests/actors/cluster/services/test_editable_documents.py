@@ -69,3 +69,25 @@ def test_a_file_that_no_longer_describes_the_stack_is_only_offered(yard: EngineY
 
     assert yard.ask(DescribeStackDocument(stack="shop", as_sent=True))["document"] == text
     assert deploy(yard, shown)["shop_web"][1].image == "web:1"
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "environment: {DB_PASSWORD: '${DB_PASSWORD}'}",
+        "environment: {DB_PASSWORD: '${FIRST}'}",
+        "environment: {FIRST: '${DB_PASSWORD}'}",
+        "environment: ['DB_PASSWORD=${DB_PASSWORD}']",
+        "environment: {URL: 'postgres://shop:${DB_PASSWORD}@db/shop'}",
+        "environment: {URL: 'postgres://shop:${FIRST}@db/shop'}",
+        "command: serve --password ${DB_PASSWORD}",
+    ],
+)
+def test_a_file_keeps_its_comments_and_variables_if_they_hold_a_password(yard: EngineYard, line: str) -> None:
+    text = f"services:\n  web: # mine\n    image: web:${{TAG}}\n    {line}\n"
+    before = deploy(yard, {"document": text, "variables": {"TAG": "1", "DB_PASSWORD": "geheim", "FIRST": "geheim"}})
+
+    shown = yard.ask(DescribeStackDocument(stack="shop"))
+
+    assert (shown["document"], sorted(shown["variables"].values())) == (text, ["1", "<hidden>"])
+    assert deploy(yard, shown) == before

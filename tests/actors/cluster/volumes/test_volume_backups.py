@@ -9,6 +9,7 @@ from protected_volumes import EVERY_S, Protected
 
 from raftyard.actors.errors import Conflict, NotFound
 from raftyard.actors.leader.volumes import backup_views
+from raftyard.actors.messages import Author
 from raftyard.actors.requests import (
     BackUpVolume,
     CancelBackupJob,
@@ -115,6 +116,26 @@ def test_after_a_failed_restore_a_service_continues_with_what_it_had(monkeypatch
         yard.until(lambda: yard.where() == ["node_1"], 10)
         yard.run(12)
         assert "shop_data could not be restored." not in yard.problems()
+
+
+def test_the_error_of_a_restore_ends_with_the_next_backup_and_events_name_who_asked() -> None:
+    with Protected() as yard:
+        yard.deploy(schedule="")
+        yard.run(2)
+        yard.back_up()
+        yard.repositories.problem = "the repository has disappeared"
+        yard.ask(RestoreVolume(volume="shop_data", by=Author(name="ops")))
+        yard.until(lambda: yard.backups()["restore_problem"], 20)
+        yard.repositories.problem = ""
+
+        yard.ask(BackUpVolume(volume="shop_data", by=Author(name="ci")))
+        yard.until(lambda: not yard.backups()["under_way"], 5)
+        assert yard.backups()["restore_problem"] == ""
+        yard.ask(RestoreVolume(volume="shop_data", by=Author(name="ops")))
+        yard.until(lambda: yard.events("volume-restored"), 20)
+
+        kinds = "volume-restore-failed", "volume-backup", "volume-restored"
+        assert [yard.events(kind)[-1].data["author"] for kind in kinds] == ["ops", "ci", "ops"]
 
 
 def test_a_volume_can_be_restored_on_another_host() -> None:
