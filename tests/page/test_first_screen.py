@@ -128,3 +128,41 @@ def test_the_nodes_fit_when_the_window_shrinks(visit, server):
     expect(page.locator("footer .line")).to_be_in_viewport(ratio=1)
     expect(page.locator("#yard svg")).to_be_in_viewport(ratio=1)
     assert page.evaluate(CUT_OFF) == 0
+
+
+@pytest.mark.parametrize("size", [LAPTOP, PHONE], ids=["laptop", "phone"])
+def test_nine_nodes_and_an_error_fit_beside_the_hint(visit, server, size, pictures):
+    page = visit(server, **size)
+    hint(page).get_by_role("button", name="Start the example").click()
+    expect(service(page, "example_web")).to_contain_text("15 of 15")
+    pictures(page, f"five-{size['width']}")
+    for number in range(5, 9):
+        page.get_by_role("button", name="Add a node").click()
+        expect(node(page, f"node_{number}")).to_be_attached()
+    page.get_by_label("name of a new service").press("Enter")
+    page.evaluate("scrollTo(0, 0)")
+
+    error = page.get_by_text("enter a name", exact=True)
+    expect(error).to_be_in_viewport(ratio=1)
+    error.click(trial=True)  # Nothing covers it.
+    assert page.evaluate(CUT_OFF) == 0
+    assert node(page, "node_8").bounding_box()["height"] < node(page, "node_0").bounding_box()["height"]
+    pictures(page, f"nine-{size['width']}")
+
+
+DROP = """([name, text]) => {
+  const dataTransfer = new DataTransfer();
+  dataTransfer.items.add(new File([text], name));
+  document.body.dispatchEvent(new DragEvent('drop', {dataTransfer, bubbles: true}));
+}"""
+
+
+def test_a_dropped_file_is_a_compose_file_or_an_event_log(visit, server):
+    page = visit(server)
+    expect(hint(page)).to_be_visible()
+    page.evaluate(DROP, ["package.json", '{"name": "shop"}'])
+    expect(page.locator("footer output")).to_contain_text("package.json, line 1, is not an event")
+
+    page.evaluate(DROP, ["shop.yaml", 'services: {web: {image: a, labels: {title: "Build #${BUILD}"}}} # ${OTHER}'])
+
+    expect(page.get_by_role("group", name="Variables").locator("label")).to_have_text(["BUILD"])

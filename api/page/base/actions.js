@@ -12,6 +12,13 @@ const own = (owner, action) => ({ ...action, ...owner });
 /** An action that replaces replicas: `succeeded` is shown once the server says so. */
 const followed = (succeeded, action) => ({ ...action, succeeded });
 
+/** An action that the server refuses if the service has another version than the one that the page has shown. */
+const versioned = (name, action) => ({ ...action, versionOf: name });
+
+/** An action with a number of replicas, which a field may lack. */
+const counted = (replicas, action) =>
+  Number.isInteger(replicas) && replicas >= 0 ? action : { ...action, refusal: 'Enter the number of replicas.' };
+
 /** All actions on one cluster. */
 export const actionsOn = (cluster) => {
   const at = (path) => `/clusters/${cluster}${path}`;
@@ -22,56 +29,42 @@ export const actionsOn = (cluster) => {
     for (const [from, to] of pairs) (body[from] ??= {})[to] = connected;
     return json('PUT', at('/connections'), body, says, step);
   };
+  /** A verb for which the right to deploy the service's stack is enough. */
+  const verb = (name, word, says, step, body) =>
+    versioned(name, own({ service: name }, json('POST', `${service(name)}/${word}`, body, says, step)));
+  const patch = (name, fields, says, step) => versioned(name, json('PATCH', service(name), fields, says, step));
   return {
     deploy(name, image, replicas) {
       const spec = image ? { image, replicas } : { replicas };
-      return json('PUT', `${service(name)}?version=0`, spec, `${name} deployed`, { update: name });
+      const put = json('PUT', `${service(name)}?version=0`, spec, `${name} is being deployed`, { update: name });
+      return counted(replicas, followed(`${name} deployed`, put));
     },
-    scale: (name, replicas) =>
-      json('PATCH', service(name), { replicas }, `${name} scaled to ${replicas}`, { scale: name }),
+    scale(name, replicas) {
+      const request = patch(name, { replicas }, `${name} is being scaled to ${replicas}`, { scale: name });
+      return counted(replicas, followed(`${name} scaled to ${replicas}`, request));
+    },
     remove: (name) =>
-      own({ service: name }, json('DELETE', service(name), undefined, `${name} removed`, { delete: name })),
-    change: (name, patch) =>
-      followed(
-        `${name} was updated`,
-        json('PATCH', service(name), patch, `${name} is being updated`, { update: name }),
+      versioned(
+        name,
+        own({ service: name }, json('DELETE', service(name), undefined, `${name} removed`, { delete: name })),
       ),
+    change: (name, fields) =>
+      followed(`${name} was updated`, patch(name, fields, `${name} is being updated`, { update: name })),
     pull: (name) =>
       followed(
         `${name} has the newest image`,
-        json('PATCH', `${service(name)}?pull=true`, {}, `Checking for a newer image of ${name}`),
+        versioned(name, json('PATCH', `${service(name)}?pull=true`, {}, `Checking for a newer image of ${name}`)),
       ),
     restartReplica: (name, slot) =>
       followed(
         `${name}.${slot} was restarted`,
-        own(
-          { service: name },
-          json('POST', `${service(name)}/restart`, { slot }, `${name}.${slot} is being restarted`),
-        ),
+        verb(name, 'restart', `${name}.${slot} is being restarted`, undefined, { slot }),
       ),
     restart: (name) =>
-      followed(
-        `${name} was restarted`,
-        own(
-          { service: name },
-          json('POST', `${service(name)}/restart`, undefined, `${name} is being restarted`, { restart_service: name }),
-        ),
-      ),
-    stop: (name) =>
-      own(
-        { service: name },
-        json('POST', `${service(name)}/stop`, undefined, `${name} is being stopped`, { stop_service: name }),
-      ),
-    start: (name) =>
-      own(
-        { service: name },
-        json('POST', `${service(name)}/start`, undefined, `${name} is being started`, { start_service: name }),
-      ),
-    runNow: (name) =>
-      own(
-        { service: name },
-        json('POST', `${service(name)}/run`, undefined, `A run of ${name} has started`, { run_now: name }),
-      ),
+      followed(`${name} was restarted`, verb(name, 'restart', `${name} is being restarted`, { restart_service: name })),
+    stop: (name) => verb(name, 'stop', `${name} is being stopped`, { stop_service: name }),
+    start: (name) => verb(name, 'start', `${name} is being started`, { start_service: name }),
+    runNow: (name) => verb(name, 'run', `A run of ${name} has started`, { run_now: name }),
     rollBack: (name, version, body) =>
       followed(
         `${name} was rolled back`,
@@ -85,27 +78,13 @@ export const actionsOn = (cluster) => {
       json('POST', `${service(name)}/switchover`, { node }, `The primary of ${name} is moving to ${host}`),
     rebuildStandby: (name, node, host) =>
       json('POST', `${service(name)}/rebuild`, { node }, `The standby of ${name} on ${host} is being rebuilt`),
-    pause: (name) =>
-      own(
-        { service: name },
-        json('POST', `${service(name)}/pause`, undefined, `The update of ${name} is paused`, { pause_update: name }),
-      ),
-    resume: (name) =>
-      own(
-        { service: name },
-        json('POST', `${service(name)}/resume`, undefined, `The update of ${name} continues`, { resume_update: name }),
-      ),
-    deployStack: (name, sent, version) =>
-      own(
-        { stack: name },
-        json(
-          'PUT',
-          at(`/stacks/${encodeURIComponent(name)}?version=${version}&keep_stopped=true`),
-          sent,
-          `Stack ${name} deployed`,
-          { deploy: name },
-        ),
-      ),
+    pause: (name) => verb(name, 'pause', `The update of ${name} is paused`, { pause_update: name }),
+    resume: (name) => verb(name, 'resume', `The update of ${name} continues`, { resume_update: name }),
+    deployStack(name, sent, version) {
+      const path = at(`/stacks/${encodeURIComponent(name)}?version=${version}&keep_stopped=true`);
+      const put = json('PUT', path, sent, `Stack ${name} is being deployed`, { deploy: name });
+      return followed(`Stack ${name} deployed`, own({ stack: name }, put));
+    },
     rollBackStack: (name, version, body) =>
       followed(
         `Stack ${name} rolled back`,
@@ -120,13 +99,12 @@ export const actionsOn = (cluster) => {
           ),
         ),
       ),
-    removeStack: (name) =>
-      own(
-        { stack: name },
-        json('DELETE', at(`/stacks/${encodeURIComponent(name)}`), undefined, `Stack ${name} removed`, {
-          undeploy: name,
-        }),
-      ),
+    removeStack(name, version) {
+      const path = at(`/stacks/${encodeURIComponent(name)}?version=${version}`);
+      return own({ stack: name }, json('DELETE', path, undefined, `Stack ${name} removed`, { undeploy: name }));
+    },
+    addNode: () => json('POST', at('/nodes'), {}, 'A node was added', { add: null }),
+    removeNode: (node) => json('DELETE', at(`/nodes/${node}`), undefined, `${node} was removed`, { remove: node }),
     labels: (node, host, labels, label) =>
       json('PATCH', at(`/nodes/${node}`), { labels }, `${host} has the label ${label}`, { label: { [node]: labels } }),
     useVolume: (name, node, host, acceptsLoss) =>
@@ -190,17 +168,19 @@ export const isFault = ({ path, body }) =>
   path.endsWith('/connections') && Object.values(body).some((row) => Object.values(row).includes(0));
 
 /** Simulated time, of servers that have it. */
-export const setTime = (order) =>
-  json(
-    'PATCH',
-    '/clock',
-    order,
-    'speed' in order
-      ? (order.speed ? `time passes at ${order.speed}×` : 'time is paused')
-      : order.step
-      ? 'went to the next event'
-      : 'went back in time; later events were discarded',
-  );
+export function setTime(order) {
+  let says = order.step ? 'went to the next event' : 'went back in time; later events were discarded';
+  if ('speed' in order) says = order.speed ? `time passes at ${order.speed}×` : 'time is paused';
+  return { ...json('PATCH', '/clock', order, says), isOfTime: true };
+}
+
+/** The action for the version that its service has in `model`. */
+export function basedOn(model, action) {
+  const version = model.services.get(action.versionOf)?.version;
+  if (!version) return action;
+  const separator = action.path.includes('?') ? '&' : '?';
+  return { ...action, versionOf: null, path: `${action.path}${separator}version=${version}` };
+}
 
 const quote = (text) => `'${text.replaceAll("'", "'\\''")}'`;
 

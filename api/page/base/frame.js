@@ -127,7 +127,7 @@ export function commandLine({ mode, rights, ui, set }) {
   return h(
     'div',
     { key: 'line', class: action || said || mode !== 'full' ? 'line' : 'line idle' },
-    h('code', null, action ? commandOf(action) : hint),
+    h('code', { class: action?.command && 'to-run' }, action ? commandOf(action) : hint),
     said && h('output', { class: isBad ? 'bad' : '' }, said),
     action && h('button', { onclick: () => copy({ ui, set }) }, 'Copy', h('kbd', null, 'c')),
   );

@@ -12,6 +12,7 @@ export const emptyModel = () => ({
   epoch: ++epochs,
   edits: ++edits,
   isSimulated: null,
+  knowsServices: false, // Events do not tell of those that were deployed before them.
   voters: [],
   nodes: new Map(),
   cuts: new Set(),
@@ -133,6 +134,7 @@ const changes = {
   'node-removed'(model, { data }) {
     model.nodes.delete(data.name);
     model.logs.delete(data.name);
+    model.cuts = new Set([...model.cuts].filter((cut) => !cut.split(' ').includes(data.name)));
   },
   'node-down': (model, { data }) => editNode(model, data.name, { status: 'down' }),
   'node-degraded': (model, { data }) => editNode(model, data.name, { health: 'degraded' }),
@@ -175,8 +177,14 @@ const changes = {
   'tasks-stopped': ended,
   'tasks-ended': ended,
   'tasks-preempted': ended,
-  begin(model, { voters }) {
-    model.voters = voters;
+  begin(model, { voters, nodes = [], knowsServices }) {
+    Object.assign(model, { voters, knowsServices });
+    for (const { id, ...known } of nodes) {
+      editNode(model, id, { ...known, role: voters.includes(id) ? 'follower' : 'worker' });
+    }
+  },
+  answered(model, { data }) {
+    if (model.services.has(data.name)) editService(model, data.name, { version: data.version });
   },
   'service-waits'(model, { data }) {
     if (model.services.has(data.service)) editService(model, data.service, { reason: data.reason });
@@ -249,6 +257,7 @@ function seen(model, { stats, logs }) {
   model.isSimulated = stats.is_simulated ?? true;
   if (stats.data_age_s === null) return; // no node has said who votes, and what is deployed
   if (isWhole) model.voters = votersIn(stats);
+  model.knowsServices = true;
   const kept = new Set(stats.services.map((service) => service.name));
   for (const name of model.services.keys()) if (!kept.has(name)) model.services.delete(name);
   for (const found of stats.services) {

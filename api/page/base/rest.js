@@ -21,12 +21,17 @@ export function signIn() {
 /** Forgets the token, and everything that was loaded with it. */
 export function signOut() {
   localStorage.removeItem(TOKEN);
+  forgetAll();
+}
+
+function forgetAll() {
+  sessionStorage.clear();
   location.reload();
 }
 
 /** Signing out in one tab also ends the others, whose open streams would otherwise continue. */
 export const followSignOut = () =>
-  addEventListener('storage', ({ key, newValue }) => key === TOKEN && newValue == null && location.reload());
+  addEventListener('storage', ({ key, newValue }) => key === TOKEN && newValue == null && forgetAll());
 
 let wasSignedIn = false;
 
@@ -34,19 +39,33 @@ export async function request(path, { method = 'GET', body, accept, signal } = {
   // After signing out, the page keeps running until it has been reloaded.
   if (wasSignedIn && !token.get()) throw Object.assign(new Error('You have signed out'), { status: 401 });
   wasSignedIn = Boolean(token.get());
+  const [foreign] = token.get()?.match(/[^\x20-\xff]/u) ?? [];
+  if (foreign) {
+    throw Object.assign(new Error(`The token contains ${foreign}, so it was not copied exactly`), { status: 403 });
+  }
   const headers = {
     ...(token.get() && { Authorization: `Bearer ${token.get()}` }),
     ...(accept && { Accept: accept }),
     ...(body && { 'Content-Type': 'application/json' }),
   };
-  const response = await fetch(path.slice(1), { method, headers, signal, body: body && JSON.stringify(body) });
+  const response = await fetch(path.slice(1), { method, headers, signal, body: body && JSON.stringify(body) })
+    .catch(throwInWords);
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
   throw Object.assign(new Error(problem.detail ?? `HTTP ${response.status}`), {
     hint: problem.hint,
     status: response.status,
+    isStale: problem.error === 'StaleVersion',
   });
 }
+
+/** Browsers report a lost connection as a TypeError, each with its own words. */
+function throwInWords(error) {
+  throw error instanceof TypeError ? new Error(`${server} does not respond`) : error;
+}
+
+/** What has gone wrong, and what to do. */
+export const explain = ({ message, hint }) => [message, hint].filter(Boolean).join('; ');
 
 export const ask = (path, options) => request(path, options).then((response) => response.json());
 
@@ -55,7 +74,7 @@ async function* parts(response, end) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   try {
     for (let text = '';;) {
-      const { done, value } = await reader.read();
+      const { done, value } = await reader.read().catch(throwInWords);
       if (done) return;
       const whole = (text + value).split(end);
       text = whole.pop();

@@ -5,6 +5,7 @@ import { withoutPendingCount, withoutSimulated } from './shorten.js';
 
 export const number = new Intl.NumberFormat('en').format;
 export const plural = (count, one, many = `${one}s`) => `${number(count)} ${count === 1 ? one : many}`;
+export const list = (names) => new Intl.ListFormat('en').format(names);
 const are = (count, one, many) => `${plural(count, one, many)} ${count === 1 ? 'is' : 'are'}`;
 
 /** 100 % is one core. */
@@ -92,7 +93,7 @@ export function verdict(model, health, { silent, shown, t }) {
         : 'Start the server with: raftyard serve',
     ];
   }
-  if (!health) return ['wait', 'Loading…', ''];
+  if (!health) return model.nodes.size && !leaderOf(model) ? account(model) : ['wait', 'Loading…', ''];
   const [recent, moment] = recentOverlap(t != null && model.overlap, t);
   return [
     LEVELS[health.level] ?? 'warn',
@@ -120,11 +121,13 @@ export function account(model) {
   const wanted = total(services, 'wanted'), running = total(services, 'runs') - total(services, 'starting');
   const down = nodes.filter((node) => (node.status === 'down' && node.health !== 'broken') || node.accessible === false)
     .map((node) => node.name);
-  const replicas = !services.length
-    ? 'There are no services yet.'
-    : `${number(running)} of ${plural(wanted, 'replica')} ${running === 1 ? 'is' : 'are'} running.`;
+  let replicas = `${number(running)} of ${plural(wanted, 'replica')} ${running === 1 ? 'is' : 'are'} running.`;
+  if (!services.length) {
+    replicas = model.knowsServices ? 'There are no services yet.' : 'It is unknown which replicas ran.';
+  }
+  const level = model.knowsServices ? 'well' : 'wait';
   return [
-    running < wanted || down.length || model.cuts.size ? 'warn' : 'well',
+    running < wanted || down.length || model.cuts.size ? 'warn' : level,
     replicas,
     [
       down.length && `${some(down)} ${down.length > 1 ? 'are' : 'is'} unreachable.`,

@@ -4,7 +4,7 @@
 // hear of it over a BroadcastChannel. Hidden tabs ask nothing. navigator.locks decides whose turn it is, and is there on
 // localhost and over HTTPS only; elsewhere each tab asks for itself.
 
-import { votersIn } from '../base/model.js';
+import { beginningOf } from './beginning.js';
 import { ask, request, stream } from '../base/rest.js';
 import { watchLoad } from './server_load.js';
 
@@ -43,13 +43,19 @@ export function follow(cluster, tell) {
     known = { at, now_ns };
   };
 
-  async function catchUp() {
+  /** Reads all events after `since`, as one batch. */
+  async function readEvents(since) {
+    const batch = { since, last: since, events: [], isCut: false };
     for (;;) {
-      const { metadata, results } = await ask(`${at}/events?since=${last}&limit=1000`);
-      hear({ since: last, last: metadata.last_seq, events: results, isCut: last > 0 && metadata.dropped != null });
-      if (results.length < 1000) return;
+      const { metadata, results } = await ask(`${at}/events?since=${batch.last}&limit=1000`);
+      batch.isCut ||= batch.last > 0 && metadata.dropped != null;
+      batch.last = metadata.last_seq;
+      batch.events.push(...results);
+      if (results.length < 1000) return batch;
     }
   }
+
+  const catchUp = async () => hear(await readEvents(last));
 
   /** A batch from the server or from another tab; what is known already is left out. */
   function hear(batch) {
@@ -87,13 +93,20 @@ export function follow(cluster, tell) {
     setClock(stats);
     speed = pace = time.speed ?? 1;
     isSimulated = time.clock === 'virtual';
-    if (stats.started_at !== startedAt) {
+    const isNew = stats.started_at !== startedAt;
+    const nodes = stats.node_count > stats.nodes.length ? await allNodes(stats.node_count, signal) : [];
+    const batch = await readEvents(isNew ? 0 : last);
+    signal.throwIfAborted();
+    if (isNew) {
       [startedAt, last, lastStats] = [stats.started_at, 0, ''];
+      const known = batch.events.filter((event) => event.cluster === cluster && event.seq <= stats.last_seq);
       tell([{
         kind: 'begin',
         t_ns: 0,
-        startedAt: time.clock === 'live' ? Date.parse(startedAt) : null,
-        voters: votersIn(stats),
+        now_ns: stats.now_ns,
+        run: isSimulated ? time.seed : startedAt, // Going back in time changes the start, too.
+        startedAt: isSimulated ? null : Date.parse(startedAt),
+        ...beginningOf(stats, nodes.length ? nodes : stats.nodes, known),
       }]);
     }
     tell([{ kind: 'time', time }]);
@@ -104,15 +117,7 @@ export function follow(cluster, tell) {
     ) => (data.events
       ? hear(data)
       : data.cluster === cluster && (data.health ? tell([{ kind: 'health', health: data.health }]) : see(data.record)));
-    const nodes = stats.node_count > stats.nodes.length ? await allNodes(stats.node_count, signal) : [];
-    if (nodes.length && !last) {
-      tell([{
-        kind: 'nodes',
-        t_ns: 0,
-        results: nodes.map(({ id, address, capacity, votes }) => ({ id, address, capacity, votes })),
-      }]);
-    }
-    await catchUp();
+    hear(batch);
     if (nodes.length) tell([{ kind: 'nodes', t_ns: stats.now_ns, last_seq: stats.last_seq, results: nodes }]);
     see({ kind: 'seen', t_ns: stats.now_ns, stats, logs: await logs(votersWithLogs(stats), signal) });
     askHealth(tabs, signal);
@@ -138,8 +143,8 @@ export function follow(cluster, tell) {
       if (signal.aborted) return;
       tabs.postMessage({ cluster, health });
       tell([{ kind: 'health', health }]);
-    } catch {
-      /* The next look asks again. */
+    } catch ({ status }) {
+      if (status >= 500) tell([{ kind: 'health', health: null }]); // The last answer may no longer be true.
     } finally {
       isAsking = false;
     }
@@ -251,6 +256,8 @@ export function follow(cluster, tell) {
   visible();
   return {
     clock,
+    /** Asks the server for its time, which `clock` only estimates. */
+    readClock: async () => (await ask(`${at}/events?since=${last}&limit=1`)).metadata.now_ns,
     again: visible,
     setSpeed(value) {
       known = { at: performance.now(), now_ns: clock() };

@@ -69,6 +69,10 @@ export class History {
 
   /** Of a link's event, only its two ends can be in another state than before. */
   #follow(t, { source, target } = {}) {
+    for (const [name, lane] of this.lanes) {
+      const isGone = !this.now.nodes.has(name) || !this.now.voters.includes(name);
+      if (isGone && lane.at(-1)?.[1] !== 'gone') lane.push([t, 'gone']);
+    }
     for (const name of votersOf(this.now).slice(0, 15)) {
       if (source && name !== source && name !== target) continue;
       if (!this.lanes.has(name)) this.lanes.set(name, []);
@@ -97,11 +101,9 @@ export class History {
     const end = firstAfter(this.records, t);
     if (this.#visited?.end !== end || this.#visited.of !== this.records[end - 1]) {
       const point = this.checkpoints.findLast(({ before }) => before <= end);
-      this.#visited = {
-        end,
-        of: this.records[end - 1],
-        model: this.records.slice(point.before, end).reduce(apply, split(point.model)),
-      };
+      const model = this.records.slice(point.before, end).reduce(apply, split(point.model));
+      if (!model.knowsServices) model.services = new Map();
+      this.#visited = { end, of: this.records[end - 1], model };
     }
     return this.#visited.model;
   }

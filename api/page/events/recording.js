@@ -12,18 +12,21 @@ export function embedded() {
 /** An event log with one event a line: `scenario run --events FILE`, `scenario record FILE`. */
 export async function fromFile(file) {
   const text = await file.text();
-  const events = text.trim().split('\n').map((line, i) => {
-    try {
-      return JSON.parse(line);
-    } catch {
-      throw new Error(
-        `${file.name}, line ${
-          i + 1
-        }, is not an event in JSON; expected the output of: raftyard scenario run --events FILE`,
-      );
-    }
-  });
+  const events = text.trim().split('\n').map(readEvent), wrong = events.indexOf(null);
+  if (wrong >= 0) {
+    const expected = 'expected the output of: raftyard scenario run --events FILE';
+    throw new Error(`${file.name}, line ${wrong + 1}, is not an event in JSON; ${expected}`);
+  }
   return { title: file.name, told: '', events, messages: [] };
+}
+
+function readEvent(line) {
+  try {
+    const event = JSON.parse(line);
+    return typeof event.kind === 'string' && typeof event.t_ns === 'number' && event.data ? event : null;
+  } catch {
+    return null;
+  }
 }
 
 export const clustersIn = ({ events }) =>
@@ -37,6 +40,6 @@ export function replay({ events }, cluster, tell) {
   );
   const voters = [...nodes].sort(byName).slice(0, VOTERS);
   const end = own.at(-1)?.t_ns ?? 0;
-  queueMicrotask(() => tell([{ kind: 'begin', t_ns: 0, startedAt: null, voters }, ...own]));
+  queueMicrotask(() => tell([{ kind: 'begin', t_ns: 0, startedAt: null, voters, knowsServices: true }, ...own]));
   return { clock: () => end, end() {} };
 }

@@ -254,9 +254,12 @@ function checkOf(backups) {
 /** {level, note} of what is wrong with a volume, or null. */
 function troubleOf(volume) {
   const { backups = {}, move, where } = volume;
-  const note = [
-    backups.restore_problem && `It could not be restored: ${backups.restore_problem}`,
+  const failures = [
     backups.problem && `The last backup failed: ${backups.problem}`,
+    backups.restore_problem && `It could not be restored: ${backups.restore_problem}`,
+  ];
+  const note = [
+    failures.filter(Boolean).join(' · '),
     backups.check_problem && `The weekly check failed: ${backups.check_problem}`,
     move?.problem && `It could not be moved: ${move.problem}`,
     backups.lacks?.length &&

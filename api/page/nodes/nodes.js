@@ -1,19 +1,19 @@
 // The view of nodes and Raft: the drawing, the log, the events and the time line, and what can be done to nodes and links.
 
-import { send, setTime } from '../base/actions.js';
+import { setTime } from '../base/actions.js';
 import { nodeDetails, serviceDetails } from './details.js';
 import { h } from '../base/draw.js';
 import { bar, changing, chooser, commandLine, copy, helpDialog, keysButton, MARKS, submitted } from '../base/frame.js';
 import { isIsolated, leaderOf, nameOf, votersOf } from '../base/model.js';
 import { events, raftLog, services, SHOWN } from './panels.js';
 import { linksTo, problems, severe } from '../problems/problems.js';
-import { questionView } from '../services/questions.js';
+import { questionView } from '../services/question_view.js';
 import { server } from '../base/rest.js';
 import { RUN_COMMAND } from '../session/session.js';
 import { legend, timeline } from './time.js';
 import { Tour } from './tour.js';
 import { account, clock, plural, verdict } from '../base/words.js';
-import { nodeMenu, yard } from './yard.js';
+import { FEW_WORKERS, nodeMenu, yard } from './yard.js';
 import { scaleOf } from '../services/standbys.js';
 
 const MANY = 50; // nodes
@@ -75,8 +75,8 @@ export class NodesView {
     },
     toggle: (a, b) => this.#app.run(this.#app.actions.toggle(this.#app.now, a, b)),
     hint: (name, ...args) => {
-      const { actions, now, recorded, set, ui } = this.#app;
-      if (ui.at == null && !recorded) set({ action: actions[name](now, ...args), said: '' });
+      const { actions, hint, now, recorded, ui } = this.#app;
+      if (ui.at == null && !recorded) hint(actions[name](now, ...args));
     },
     name: (node) => node !== this.#app.ui.named && this.#app.set({ named: node }),
     visit: (at) => this.#app.set({ at: Math.max(this.#app.history.records[0]?.t_ns ?? 0, at) }),
@@ -110,20 +110,21 @@ export class NodesView {
 
   /** Changes simulated time; the answer says what it is now. */
   async #control(order) {
-    const { feed, mode, session, set } = this.#app, action = setTime(order);
-    set({ action, said: '' });
-    if (mode !== 'full') return;
-    try {
-      const time = await send(action);
-      feed.setSpeed(time.speed);
-      if (order.now_ns != null) {
-        session.rewind(order.now_ns);
-        feed.again();
-      }
-      set({ time, at: null, said: action.says, isBad: false });
-    } catch (error) {
-      set({ isBad: true, said: error.message });
+    const { feed, run, session, set } = this.#app, time = await run(setTime(order));
+    if (!time) return;
+    feed.setSpeed(time.speed);
+    if (order.now_ns != null) {
+      session.rewind(order.now_ns);
+      feed.again();
     }
+    set({ time, at: null });
+  }
+
+  /** Goes to a moment, or with null back to now, for a button that disappears then. The timeline gets its focus. */
+  #jump(at) {
+    if (at == null) this.#app.set({ at });
+    else this.#act.visit(at);
+    document.querySelector('svg.time')?.focus();
   }
 
   press(event) {
@@ -170,6 +171,7 @@ export class NodesView {
       if (ui.help) return set({ help: false });
       if (ui.at != null) return set({ at: null });
       if (field('find')) field('find').value = '';
+      ui.said = '';
       return this.#act.pick({});
     },
   };
@@ -182,17 +184,17 @@ export class NodesView {
   // -- the commands for what is selected ---------------------------------------------------------------------
 
   #button(key, text, action) {
-    const { run, set, ui } = this.#app, hint = () => ui.action !== action && set({ action, said: '' });
+    const { run } = this.#app, hint = () => this.#app.hint(action);
     return h(
       'button',
-      changing(this.#app, { key, onclick: () => run(action), onmouseenter: hint, onfocus: hint }),
+      changing(this.#app, { key: key || text, onclick: () => run(action), onmouseenter: hint, onfocus: hint }),
       text,
-      key && h('kbd', null, key),
+      Boolean(key) && h('kbd', null, key),
     );
   }
 
   #commandsOnNode(now) {
-    const { actions, ui: { node: name } } = this.#app, node = now.nodes.get(name);
+    const { actions, ask, isSimulated, ui: { node: name } } = this.#app, node = now.nodes.get(name);
     return [
       isIsolated(now, name)
         ? this.#button('i', 'Reconnect', actions.reconnect(name))
@@ -200,6 +202,8 @@ export class NodesView {
       node.availability === 'drain'
         ? this.#button('d', 'Activate', actions.availability(name, 'active'))
         : this.#button('d', 'Drain', actions.availability(name, 'drain')),
+      isSimulated &&
+      h('button', changing(this.#app, { key: 'remove', onclick: () => ask.removeNode(name) }), 'Remove…'),
       node.role !== 'worker' && leaderOf(now)?.node !== name && this.#button('l', 'Make leader', actions.lead(name)),
     ];
   }
@@ -212,9 +216,15 @@ export class NodesView {
       : this.#deployForm(now); // without an image, a service would be simulated
   }
 
+  /** Shows the command for what is being typed, which ends an error about what was typed before. */
+  #showTyped(action) {
+    this.#app.ui.said = '';
+    this.#app.hint(action);
+  }
+
   #commandsOn(service) {
     const { name } = service;
-    const { actions, ask, cluster, set } = this.#app, wanted = () => Number(field('wanted').value);
+    const { actions, ask, cluster } = this.#app, wanted = () => field('wanted').valueAsNumber;
     return [
       h('b', { key: 'what' }, name),
       h(
@@ -232,7 +242,7 @@ export class NodesView {
           min: 0,
           ...scaleOf(service),
           'aria-label': 'replicas',
-          oninput: () => set({ action: actions.scale(name, wanted()) }),
+          oninput: () => this.#showTyped(actions.scale(name, wanted())),
         }),
         h('button', changing(this.#app), 'Scale', h('kbd', null, 's')),
       ),
@@ -251,8 +261,9 @@ export class NodesView {
 
   #deployForm(now) {
     const { actions, run, set } = this.#app, name = () => field('name').value.trim();
-    const deploy = () => actions.deploy(name() || 'NAME', field('image').value.trim(), Number(field('replicas').value));
-    const submit = (event) => {
+    const deploy = () => actions.deploy(name() || 'NAME', field('image').value.trim(), field('replicas').valueAsNumber);
+    const hint = () => this.#showTyped(deploy());
+    const submit = async (event) => {
       const problem = nameProblem(name(), now);
       if (problem) {
         event.preventDefault();
@@ -260,8 +271,8 @@ export class NodesView {
         return set({ isBad: true, said: problem });
       }
       submitted(event);
-      run(deploy());
-      field('name').value = field('image').value = '';
+      const form = event.target;
+      if (await run(deploy())) form.elements.name.value = form.elements.image.value = '';
     };
     return h(
       'form',
@@ -271,7 +282,7 @@ export class NodesView {
         placeholder: 'new service',
         'aria-label': 'name of a new service',
         autocomplete: 'off',
-        oninput: () => set({ action: deploy(), said: '' }),
+        oninput: hint,
       }),
       h('input', {
         id: 'image',
@@ -279,7 +290,7 @@ export class NodesView {
         'aria-label': 'image',
         autocomplete: 'off',
         title: 'Without an image, the replicas are simulated',
-        oninput: () => set({ action: deploy() }),
+        oninput: hint,
       }),
       h('input', {
         id: 'replicas',
@@ -287,7 +298,7 @@ export class NodesView {
         min: 0,
         value: 10,
         'aria-label': 'replicas',
-        oninput: () => set({ action: deploy() }),
+        oninput: hint,
       }),
       h('button', changing(this.#app), 'Deploy', h('kbd', null, 'n')),
     );
@@ -325,7 +336,7 @@ export class NodesView {
         speed ? 'Pause' : 'Run',
         h('kbd', null, 'p'),
       ),
-      h('button', { onclick: () => this.#control({ step: true }) }, 'Step', h('kbd', null, '.')),
+      h('button', { 'data-repeats': true, onclick: () => this.#control({ step: true }) }, 'Step', h('kbd', null, '.')),
       h(
         'select',
         { 'aria-label': 'speed', onchange: (event) => this.#control({ speed: Number(event.target.value) }) },
@@ -366,14 +377,14 @@ export class NodesView {
   }
 
   #pastControls() {
-    const { mode, recorded, set, start, ui } = this.#app;
+    const { mode, recorded, start, ui } = this.#app;
     return h(
       'div',
       { key: 'past' },
       h('button', { onclick: () => this.#play() }, ui.playing ? 'Stop' : 'Play', h('kbd', null, 'Space')),
       ui.at != null && h(
         'button',
-        { onclick: () => set({ at: null }) },
+        { onclick: () => this.#jump(null) },
         recorded ? 'To the end' : 'Back to now',
         h('kbd', null, 'Esc'),
       ),
@@ -415,9 +426,10 @@ export class NodesView {
       ? account(now)
       : verdict(now, ui.health, { silent: ui.silent, shown: server, t: feed?.clock() ?? 0 });
     document.title = recorded ? recorded.title : `${first} Raftyard`;
+    const workers = now.nodes.size - votersOf(now).length;
     document.body.className = [
       past ? 'past' : ui.silent && 'silent',
-      now.nodes.size > votersOf(now).length && 'workers',
+      workers > 0 && (workers > FEW_WORKERS ? 'workers' : 'few-workers'),
     ].filter(Boolean).join(' ');
     const isBlank = !now.nodes.size,
       found = past || ui.silent || app.isSimulated ? [] : severe(ui.health),
@@ -443,7 +455,7 @@ export class NodesView {
             'span',
             { class: 'detail', title: second },
             found.length > 1 ? linksTo(app, found) : second,
-            moment && !past && h('button', { class: 'link', onclick: () => act.visit(moment) }, 'Show'),
+            moment && !past && h('button', { class: 'link', onclick: () => this.#jump(moment) }, 'Show'),
           ),
         ),
         this.#timeControls(),
@@ -523,7 +535,7 @@ export class NodesView {
   }
 
   #footer(now, past, isBlank) {
-    const { actions, recorded, session } = this.#app;
+    const { actions, isSimulated, recorded, session } = this.#app;
     return h(
       'footer',
       { key: 'foot', hidden: isBlank },
@@ -537,6 +549,7 @@ export class NodesView {
           ]
           : [
             this.#commands(now),
+            isSimulated && this.#button('', 'Add a node', actions.addNode()),
             now.cuts.size > 0 && this.#button('r', 'Restore all links', actions.restore()),
             session.entries.length > 0 &&
             h('button', {

@@ -29,6 +29,9 @@ const serviceList = memo((_, model, selected, act, mode, health) => {
       waits.has(groupOf(b)) - waits.has(groupOf(a)) || byName(groupOf(a), groupOf(b)) || byName(a.name, b.name)
     );
   order = all.map((service) => service.name);
+  if (!model.knowsServices && mode === 'past') {
+    return h('p', { class: 'empty' }, 'The services are only known from the time when this page was opened.');
+  }
   if (!all.length) return h('p', { class: 'empty' }, `Nothing is deployed${HOW_TO_DEPLOY[mode] ?? '.'}`);
   const problems = problemsByService(health);
   const longest = Math.max(...all.slice(0, SHOWN).map(({ name }) => name.length));

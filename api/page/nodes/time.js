@@ -104,7 +104,7 @@ function spans(lane, [start, end, now], x, y, height) {
   const outlines = new Map();
   lane.forEach(([from, state], i) => {
     const to = lane[i + 1]?.[0] ?? now;
-    if (to < start || from > end) return;
+    if (to < start || from > end || state === 'gone') return;
     const begin = x(Math.max(from, start)), width = Math.max(1.5, x(Math.min(to, end)) - begin);
     outlines.set(
       state,
@@ -118,7 +118,7 @@ export function timeline(history, ui, act, { width }, now) {
   const { all } = history.lines;
   if (!width || !all.length) return null;
   const isOpen = ui.at != null || Boolean(ui.recorded);
-  const names = votersOf(history.now).filter((name) => history.lanes.has(name));
+  const names = isOpen ? [...history.lanes.keys()] : votersOf(history.now).filter((name) => history.lanes.has(name));
   const left = isOpen ? labelWidth(names, width) : 64,
     row = isOpen ? 20 : 7,
     top = isOpen ? 18 : 4,

@@ -1,7 +1,7 @@
 // The hint on the first screen. It starts an example, and leads through a cut link, an isolated leader and the repair.
-// What it says follows from the cluster, so it stays true if the user takes another way, or reloads the page.
+// What it says follows from the cluster and its events, so it stays true if the user takes another way, or reloads the page.
 
-import { h } from '../base/draw.js';
+import { h, memo } from '../base/draw.js';
 import { changing } from '../base/frame.js';
 import { areLinked, isIsolated, largestGroup, leaderOf, votersOf } from '../base/model.js';
 import { plural, some } from '../base/words.js';
@@ -19,13 +19,25 @@ const STEPS = 5;
 
 const replicasOn = ({ services }, node) => [...services.values()].reduce((sum, { on }) => sum + (on.get(node) ?? 0), 0);
 
+/** What has happened since the example was started: who was `deposed` by cut links, whether these were restored
+ *  afterwards, and whether any replica has moved. */
+const storyOf = memo((lines) => {
+  let leader = null, cuts = 0, story = {};
+  for (const { kind, node, data } of lines.all.flatMap(({ events }) => events).sort((a, b) => a.seq - b.seq)) {
+    const hasFallen = kind === 'leader-elected' || (kind === 'leader-stepped-down' && node === leader);
+    if (hasFallen && cuts > 0 && data.reason !== 'transferred') story.deposed ??= leader;
+    if (hasFallen) leader = kind === 'leader-elected' ? node : null;
+    if (kind === 'link-cut') cuts++;
+    if (kind === 'link-restored' && !--cuts && story.deposed) story.isRepaired = true;
+    if (['tasks-lost', 'tasks-stopped'].includes(kind)) story.hasMoved = true;
+    if (kind === 'stack-set' && data.stack === STACK) story = {};
+  }
+  return story;
+});
+
 export class Tour {
   #app;
   #save;
-  #session; // for which the following is true
-  #first = null; // the node that led before it lost its majority
-  #isDeposed = false;
-  #isRepaired = false;
 
   /** `save` downloads the session. */
   constructor(app, save) {
@@ -42,29 +54,21 @@ export class Tour {
   /** Returns what to say and do now: {number, title, happened, next, button, press, ends}, or null. `ends` are those of the
    *  link that it suggests. */
   step() {
-    const { now, session } = this.#app;
+    const { history, now, session } = this.#app;
     if (!this.#isPossible || localStorage.getItem(DISMISSED) || votersOf(now).length < 3) return null;
-    if (session !== this.#session || !now.services.size) {
-      [this.#session, this.#first, this.#isDeposed, this.#isRepaired] = [session, null, false, false];
-    }
     if (!now.services.size) return this.#invitation(now);
     if (![...now.services.values()].some(({ stack }) => stack === STACK)) return null;
 
-    const leader = leaderOf(now);
-    this.#followLeader(now, leader?.node);
-    if (this.#isRepaired) return session.entries.length ? this.#afterRepair(now, leader) : null;
-    if (this.#isDeposed) return this.#afterIsolation(now, leader);
+    const leader = leaderOf(now), { deposed, isRepaired, hasMoved } = storyOf(history.lines, history.lines.edits);
+    if (deposed && (isRepaired || !now.cuts.size)) {
+      return session.entries.length ? this.#afterRepair(now, leader, deposed) : null;
+    }
+    if (deposed || (leader && isIsolated(now, leader.node))) {
+      return this.#afterIsolation(now, leader, deposed ?? leader.node);
+    }
     if (!leader) return null;
     const lost = votersOf(now).filter((name) => !areLinked(now, leader.node, name));
-    return lost.length ? this.#afterCut(now, leader, lost) : this.#afterStart(now, leader);
-  }
-
-  /** Notes when the leader loses its majority, and when the links are restored afterwards. */
-  #followLeader(now, leader) {
-    this.#first ??= leader;
-    if (this.#isDeposed) this.#isRepaired ||= !now.cuts.size;
-    else if (leader && !isIsolated(now, leader) && areLinked(now, leader, this.#first)) this.#first = leader;
-    else this.#isDeposed = now.cuts.size > 0;
+    return lost.length ? this.#afterCut(now, leader, lost) : this.#afterStart(now, leader, hasMoved);
   }
 
   #runs = (action) => () => this.#app.run(action);
@@ -81,14 +85,17 @@ export class Tour {
     };
   }
 
-  #afterStart(now, { node }) {
+  #afterStart(now, { node }, hasMoved) {
     const voters = votersOf(now), other = voters[(voters.indexOf(node) + 1) % voters.length];
     const placed = [...now.services.values()].reduce((sum, { runs }) => sum + runs, 0);
+    const stays = hasMoved
+      ? `The leader, ${node}, reaches every node.`
+      : 'Nothing has moved, because the leader still reaches every node.';
     return {
       number: 2,
       title: 'Cut a link of the leader',
       happened: now.cuts.size
-        ? 'Nothing has moved, because the leader still reaches every node.'
+        ? stays
         : `The leader, ${node}, has placed ${plural(placed, 'replica')}. Each tile on a node is one of them.`,
       next: 'Click the scissors on one of its links.',
       button: `Cut ${node} ↔ ${other}`,
@@ -111,8 +118,7 @@ export class Tour {
     };
   }
 
-  #afterIsolation(now, leader) {
-    const first = this.#first ?? 'The leader';
+  #afterIsolation(now, leader, first) {
     let happened = `${first} has lost its majority. The others are about to elect a new leader.`;
     if (2 * largestGroup(now) <= votersOf(now).length) {
       happened = 'No group of nodes has a majority, so none can elect a leader. Running replicas are not stopped.';
@@ -132,9 +138,8 @@ export class Tour {
     };
   }
 
-  #afterRepair(now, leader) {
-    const first = this.#first;
-    const isBack = leader && first && leader.node !== first && areLinked(now, first, leader.node);
+  #afterRepair(now, leader, first) {
+    const isBack = leader && now.nodes.has(first) && leader.node !== first && areLinked(now, first, leader.node);
     const happened = isBack ? `${first} is back, and follows ${leader.node}.` : '';
     return {
       number: 5,
@@ -154,7 +159,7 @@ export class Tour {
     };
     return h(
       'section',
-      { key: 'tour', id: 'tour', 'aria-label': 'hint' },
+      { key: 'tour', id: 'tour', 'aria-label': 'hint', ondraw: publishHeight },
       h('h2', null, title, ' ', h('small', null, `${number} of ${STEPS}`)),
       h(
         'button',
@@ -172,3 +177,6 @@ export class Tour {
     return isOffered && h('button', { key: 'example', class: 'example', onclick: this.#start }, 'Start the example');
   }
 }
+
+/** On a phone, results are shown just above the hint. */
+const publishHeight = (hint) => document.body.style.setProperty('--hint', `${hint.offsetHeight}px`);

@@ -11,6 +11,8 @@ const LEGIBLE = 13; // px; smaller tiles have no letter
 const FEW = 5; // voters; with more, only the leader's links show their scissors all the time
 const MARKS = 120; // on a node; a node with more services than that does not show them all
 const LINE = 13; // px, of a reason
+export const FEW_WORKERS = 4; // they stand in one row, which leaves the rest of the drawing to the voters
+const ROW = 54; // px, of that row
 const TILES = 200; // workers; more of them are cells that show load only
 const move = (x, y, size) => `translate(${x.toFixed(1)}px, ${y.toFixed(1)}px)${size ? ` scale(${size / 10})` : ''}`;
 
@@ -53,7 +55,9 @@ const plan = memo((_, model, width, height, why) => {
   const hasCells = workers.length > TILES;
   const unit = unitFor(most(hasCells ? voters : [...model.nodes.keys()]));
   const boxes = new Map();
-  const ringHeight = workers.length ? Math.min(height * 0.56, 330) : height;
+  const isRow = workers.length <= FEW_WORKERS;
+  let ringHeight = height;
+  if (workers.length) ringHeight = isRow ? height - ROW - 26 : Math.min(height * 0.56, 330);
   const boxWidth = Math.max(100, Math.min(186, width * (voters.length > 5 ? 1.7 / voters.length : 0.29)));
   let marks = most(voters) / unit + Math.min(MARKS, model.services.size) * (unit > 1);
   marks = Math.min(marks, MARKS);
@@ -85,8 +89,10 @@ const plan = memo((_, model, width, height, why) => {
     })
   );
   const centre = { x: width / 2, y: voters.reduce((sum, _, i) => sum + y(i), 4) / voters.length };
-  const field = workers.length ? grid(workers.length, width, height - ringHeight - 30, ringHeight + 26) : null;
-  if (field && !hasCells) {
+  const field = isRow
+    ? { top: ringHeight + 26, across: FEW_WORKERS, w: width / FEW_WORKERS, h: ROW, gap: 4 }
+    : grid(workers.length, width, height - ringHeight - 30, ringHeight + 26);
+  if (workers.length && !hasCells) {
     const fits = (size) =>
       Math.floor((field.w - field.gap - 6) / size) * Math.floor((field.h - field.gap - 18) / size) >=
         most(workers) / unit;
@@ -258,10 +264,10 @@ function box(name, model, { boxes, held }, leader, picked, whyNot, act) {
       h(
         'text',
         { class: 'name', x: 4, y: 12 },
-        fitted(at.width > 100 ? name : name.replace(/^\D*/, '') || name, at.width - 6, 12),
+        fitted(at.width > 80 ? name : name.replace(/^\D*/, '') || name, at.width - 6, 12),
         ' ',
       ),
-    !at.votes && at.width > 60 && h('text', { class: 'fact', x: at.width - 4, y: 12 }, what === 'worker' ? '' : what),
+    !at.votes && at.width > 130 && h('text', { class: 'fact', x: at.width - 4, y: 12 }, what === 'worker' ? '' : what),
     gauge(at, load / (node.capacity || 1)),
   );
 }
@@ -417,9 +423,25 @@ export function nodeMenu(model, ui, buttons, { width, height }) {
   const style = { left: `${x}px`, top: `${y}px`, width: `${MENU.width}px` };
   return h(
     'div',
-    { key: 'menu', class: 'menu', role: 'group', 'aria-label': `actions for ${ui.node}`, style },
+    {
+      key: `menu ${ui.node}`,
+      class: 'menu',
+      role: 'group',
+      'aria-label': `actions for ${ui.node}`,
+      style,
+      ondraw: stay,
+    },
     buttons,
   );
+}
+
+/** Keeps the menu where it has opened, because its actions move the drawing, and another one would get the next click. */
+function stay(menu) {
+  menu.style.translate = '';
+  const { x, y } = menu.getBoundingClientRect(), place = { x: x + scrollX, y: y + scrollY };
+  const size = `${innerWidth} ${innerHeight}`;
+  if (menu.opened?.size !== size) menu.opened = { ...place, size };
+  menu.style.translate = `${menu.opened.x - place.x}px ${menu.opened.y - place.y}px`;
 }
 
 export function yard(model, ui, act, { width, height }) {

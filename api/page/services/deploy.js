@@ -4,16 +4,12 @@ import { changing } from '../base/frame.js';
 import { h } from '../base/draw.js';
 import { wordOf } from '../problems/problems.js';
 import { remedy } from '../problems/remedies.js';
-import { ask } from '../base/rest.js';
-import { likeComposeEdit, statesLikeCompose } from './like_compose.js';
-import { followRollout } from './rollouts.js';
 import { domainLinks, portLinks, portText } from './specs.js';
 import { stateMark } from './states.js';
-import { missing, variablesForm, variablesOf } from './variables.js';
+import { missing, variablesForm } from './variables.js';
 import { inWords } from './versions.js';
-import { number, plural } from '../base/words.js';
+import { list, number, plural } from '../base/words.js';
 
-const PAUSE = 400; // ms without a key until the server is asked for a plan
 const EXAMPLE = `services:
   web:
     image: nginx:1.27
@@ -22,132 +18,6 @@ const EXAMPLE = `services:
       replicas: 3
       update_config: {order: start-first}
 `;
-
-/** A file that is being written, and what came of it. */
-export class Deployment {
-  text = '';
-  values = {}; // of its variables, also of those that a change of the text has removed for a moment
-  outdated = ''; // the file that was last deployed, if the services have changed since
-  plan = null;
-  problem = '';
-  began = null; // once deployed: the response
-  rollout = null; // the server's verdict on it
-  isDraft = false; // whether somebody has written something
-  #isPreviewed = false; // whether the plan belongs to the current text
-  #added = ''; // what the page has inserted for a new stack
-  #timer = 0;
-  #turn = 0; // answers to earlier texts do not count
-
-  constructor(cluster, name, changed) {
-    Object.assign(this, { cluster, name, changed, isChange: Boolean(name) });
-    if (name) this.#load();
-  }
-
-  /** The file as it was deployed, or one that the server writes, to be changed. */
-  async #load() {
-    const read = (query) =>
-      ask(`/clusters/${this.cluster}/stacks/${encodeURIComponent(this.name)}/document${query}`).catch(() => ({}));
-    const [{ document, variables }, sent] = await Promise.all([read(''), read('?as_sent=true')]);
-    if (document && !this.text) {
-      this.write(
-        { text: document, values: variables, outdated: sent.document === document ? '' : sent.document },
-        false,
-      );
-    }
-  }
-
-  get variables() {
-    return variablesOf(this.text);
-  }
-
-  /** What is sent: the text, and the values of its variables. */
-  get #sent() {
-    const given = this.variables.map(({ name }) => [name, this.values[name]]).filter(([, value]) => value);
-    return { document: this.text, variables: Object.fromEntries(given) };
-  }
-
-  write(part, isDraft = true) {
-    Object.assign(this, part, { began: null, isDraft });
-    this.#isPreviewed = false;
-    this.#turn++;
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#preview(), PAUSE);
-    this.changed();
-  }
-
-  async open(file) {
-    if (!file) return;
-    const name = /^(docker-)?compose\.ya?ml$/.test(file.name)
-      ? ''
-      : file.name.replace(/\.ya?ml$/, '').replace(/[^\w-]/g, '-');
-    this.write({ text: await file.text(), name: this.name || name });
-  }
-
-  /** A plan also has replicas of other services, which are about to start anyway. */
-  get own() {
-    return (this.plan?.services ?? []).filter(({ name }) => name.startsWith(`${this.name || 'stack'}_`));
-  }
-
-  async #preview() {
-    const turn = ++this.#turn, { cluster, name, text } = this;
-    let [plan, problem] = [null, ''];
-    const lacking = missing(this.variables, this.values);
-    if (lacking.length) {
-      problem = lacking.map((one) => `${one.name} needs a value${one.message && `: ${one.message}`}`).join('\n');
-    } else if (text.trim()) {
-      try {
-        plan = await ask(`/clusters/${cluster}/plan`, {
-          method: 'POST',
-          body: { stack: { name: name || 'stack', keep_stopped: true, ...this.#sent } },
-        });
-      } catch (error) {
-        problem = [error.message, error.hint].filter(Boolean).join('; ');
-      }
-    }
-    if (turn !== this.#turn) return;
-    if (plan && this.#adaptToStack(!plan.version)) return this.#preview();
-    Object.assign(this, { plan, problem });
-    this.#isPreviewed = true;
-    this.changed();
-  }
-
-  /** A new stack gets the line that deploys it as `up` does, and an existing one keeps what it has. Says whether the text has changed. */
-  #adaptToStack(isNew) {
-    const before = this.text, edit = isNew && !statesLikeCompose(before) && likeComposeEdit(before);
-    if (edit) {
-      this.text = before.slice(0, edit.at) + edit.added + before.slice(edit.at);
-      this.#added = edit.added;
-    } else if (!isNew && this.#added) {
-      this.text = before.replace(this.#added, ''); // The name of the stack was entered after its file.
-      this.#added = '';
-    }
-    return this.text !== before;
-  }
-
-  /** Deploys the file, unless its last edit has dangers that were not shown yet. */
-  async submit(app) {
-    if (!this.#isPreviewed) {
-      clearTimeout(this.#timer);
-      await this.#preview();
-      if (!this.#isPreviewed || !this.plan || this.plan.dangers) return;
-    }
-    await this.#send(app);
-  }
-
-  /** What was previewed is what is deployed: the server refuses it if the stack has changed meanwhile. */
-  async #send({ actions, run, set }) {
-    const began = await run(actions.deployStack(this.name, this.#sent, this.plan.version ?? 0));
-    if (began) this.#added = ''; // It belongs to the stack now.
-    Object.assign(this, { began, rollout: { state: 'in-progress', services: [] } });
-    const show = (rollout) => {
-      if (rollout.state === 'failed' && this.rollout.state !== 'failed') set({ isBad: true, said: rollout.message });
-      this.rollout = rollout;
-      this.changed();
-    };
-    if (began) followRollout(this.cluster, began, () => this.began === began, show);
-    this.changed();
-  }
-}
 
 export function deployView(app) {
   const { deployment } = app, { name, text, plan, problem, began, isChange, variables, values } = deployment;
@@ -241,14 +111,19 @@ export function deployView(app) {
       { key: 'plan', class: 'plan', 'aria-live': 'polite', 'aria-label': 'plan' },
       began ? progress(app) : [
         variablesForm(variables, values, (changed) => deployment.write({ values: changed })),
-        planned(deployment, app.hosts),
+        deployment.isOvertaken && overtaken(deployment),
+        planned(deployment, app),
         plan &&
         h(
           'div',
-          { class: 'confirm' },
+          { key: 'confirm', class: 'confirm' },
           h(
             'button',
-            changing(app, { class: plan.dangers ? 'primary danger' : 'primary', form: 'editor' }, name),
+            changing(app, {
+              class: plan.dangers ? 'primary danger' : 'primary',
+              form: 'editor',
+              ...(!deployment.isPreviewed && { 'aria-disabled': 'true' }),
+            }, name),
             name ? `Deploy ${name}${plan.dangers ? ' anyway' : ''}` : 'Enter a name to deploy',
           ),
         ),
@@ -269,7 +144,20 @@ function showText(node, text) {
   if (isCaret) node.selectionStart = node.selectionEnd; // The new text would be selected, and lost with the next key.
 }
 
-function planned({ plan, problem, text, own }, hosts) {
+const overtaken = (deployment) =>
+  h(
+    'div',
+    { key: 'overtaken', role: 'alert', class: 'dangers' },
+    h(
+      'p',
+      null,
+      'The stack has changed since you opened this file. Deploying the file may undo that, so check this new plan.',
+      h('button', { type: 'button', class: 'link', onclick: () => deployment.reload() }, 'Open the current file'),
+    ),
+  );
+
+function planned(deployment, { hosts, now }) {
+  const { plan, problem, text, own } = deployment, stopped = deployment.stoppedIn(now);
   if (problem) return [h('h2', null, 'This cannot be deployed yet'), h('p', { class: 'problem' }, problem)];
   if (!text.trim()) {
     return [
@@ -284,7 +172,7 @@ function planned({ plan, problem, text, own }, hosts) {
     return names.length > 0 && h('p', { key: change, class: 'soft' }, `${label}: ${names.join(', ')}`);
   };
   return [
-    h('h2', null, inTotal(own, plan.steps ?? [])),
+    h('h2', null, inTotal(own, plan.steps ?? [], stopped)),
     plan.dangers &&
     h(
       'div',
@@ -299,7 +187,7 @@ function planned({ plan, problem, text, own }, hosts) {
           'li',
           { key: service.name, class: kindOf(service) },
           h('b', null, service.name),
-          h('span', null, effect(service)),
+          h('span', null, effect(service, stopped)),
           kindOf(service) === 'changed' && h(
             'ul',
             null,
@@ -335,16 +223,29 @@ function risks({ replaces, interruption, replacement }) {
   ].filter(Boolean);
 }
 
+/** The title of a plan. It also says what will not run afterwards. */
+function inTotal(own, steps, { started, kept }) {
+  const waits = own.reduce((sum, service) => sum + service.waits, 0);
+  const others = [
+    waits > 0 && `${plural(waits, 'replica')} cannot be placed.`,
+    started.length > 0 && `${list(started)} will start again.`,
+    kept.length > 0 && `${list(kept)} ${kept.length > 1 ? 'stay' : 'stays'} stopped.`,
+  ].filter(Boolean);
+  const hasChanges = own.some(({ changes, is_new: isNew, is_removed: isRemoved }) =>
+    changes.length || isNew || isRemoved
+  );
+  const nothing = hasChanges ? !others.length && 'No replica will be replaced.' : 'Nothing will change.';
+  return [replicasInTotal(own, steps) || nothing, ...others].filter(Boolean).join(' ');
+}
+
 /** `3 replicas will start, 2 will be replaced, which takes about 20 s.` */
-function inTotal(own, steps) {
+function replicasInTotal(own, steps) {
   const total = (what) => own.reduce((sum, service) => sum + service[what], 0), names = own.map(({ name }) => name);
   const parts = [[total('starts'), 'start'], [total('replaces'), 'be replaced'], [total('stops'), 'stop']].filter((
     [count],
   ) => count)
     .map(([count, what], i) => `${i ? number(count) : plural(count, 'replica')} will ${what}`);
-  if (!parts.length) {
-    return own.some(({ changes }) => changes.length) ? 'No replica will be replaced.' : 'Nothing will change.';
-  }
+  if (!parts.length) return '';
   const seconds = Math.max(
     0,
     ...steps.filter(({ services }) => services.some((name) => names.includes(name))).map((step) => step.at_s),
@@ -356,7 +257,9 @@ const kindOf = (
   { is_new: isNew, is_removed: isRemoved, changes },
 ) => (isNew ? 'new' : isRemoved ? 'gone' : changes.length ? 'changed' : 'same');
 
-function effect({ is_new: isNew, is_removed: isRemoved, replicas, starts, replaces, stops, changes }) {
+function effect({ name, is_new: isNew, is_removed: isRemoved, replicas, starts, replaces, stops, changes }, stopped) {
+  if (stopped.started.includes(name)) return 'changed, and started again';
+  if (stopped.kept.includes(name)) return 'unchanged, and stays stopped';
   if (isRemoved) return `will be removed with ${plural(replicas.before, 'replica')}`;
   if (isNew) return `new, ${plural(replicas.after, 'replica')}`;
   const parts = [
@@ -372,9 +275,10 @@ const MARKS = { 'in-progress': { word: 'deploying', level: 'wait' }, succeeded: 
 /** The server's verdict on the deployment, and on each of its services. */
 function progress(app) {
   const { cluster, deployment: { name: stack, rollout }, hosts, isSimulated, specs } = app;
+  const stopped = rollout.services.map(({ name }) => name).filter((name) => app.now.services.get(name)?.isStopped);
   const titles = {
     'in-progress': `Deploying ${stack}…`,
-    succeeded: `${stack} is running.`,
+    succeeded: stopped.length ? `${stack} was deployed. Still stopped: ${list(stopped)}.` : `${stack} is running.`,
     failed: `The deployment of ${stack} failed.`,
   };
   return [
@@ -393,7 +297,7 @@ function progress(app) {
             h('span', { class: 'soft' }, problem ? `${problem.sentence} ${hosts.inText(problem.reason)}` : note),
             h(
               'span',
-              { key: 'ports' },
+              { key: 'ports', class: 'addresses' },
               domainLinks(specs.domainsOf(name), !isSimulated && !problem),
               portLinks(specs.portsOf(name), !isSimulated && !problem),
             ),

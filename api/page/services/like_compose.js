@@ -1,9 +1,9 @@
 // Adds the line with which a new stack is deployed as by `raftyard up`. The rest of the file stays as it was written.
 
+import { withoutComments } from './variables.js';
+
 const KEY = /["']?x-raftyard["']?[ \t]*:/.source;
 const COMMENT = '# Update and roll back as `raftyard up` does.';
-
-const withoutComments = (text) => text.replace(/(^|\s)#.*/g, (comment, before) => before.padEnd(comment.length));
 
 /** Whether a file has the setting, with either value. */
 export const statesLikeCompose = (text) => /(^|[\s{,])["']?like_compose["']?\s*:/.test(withoutComments(text));

@@ -2,6 +2,7 @@
 
 import { h } from '../base/draw.js';
 import { isSame, numberOf, withoutColours } from './logs.js';
+import { explain } from '../base/rest.js';
 import { nameInStack, number, plural } from '../base/words.js';
 
 const PERIODS = [['', 'Any time'], ['900', 'Last 15 minutes'], ['3600', 'Last hour'], ['86400', 'Last 24 hours'], [
@@ -18,7 +19,7 @@ export const logsView = (app, replicas = [], hasDomains = true) =>
     toolsAndLines(app, replicas, hasDomains),
   );
 
-function toolsAndLines({ isSimulated, logs, paint }, replicas, hasDomains) {
+function toolsAndLines({ isSimulated, logs, paint, set }, replicas, hasDomains) {
   if (!logs) {
     return [
       h('h2', { key: 'title' }, 'Logs'),
@@ -26,6 +27,10 @@ function toolsAndLines({ isSimulated, logs, paint }, replicas, hasDomains) {
     ];
   }
   const { found, from, isLoading, isPaused, missed, search } = logs, stack = logs.stack ?? logs.services()[0]?.stack;
+  const download = () =>
+    logs.save().catch((error) =>
+      set({ action: null, isBad: true, said: `The download has failed: ${explain(error)}` })
+    );
   const width = Math.max(0, ...found.map((line) => sourceOf(line, stack, logs).length));
   return [
     h(
@@ -54,7 +59,7 @@ function toolsAndLines({ isSimulated, logs, paint }, replicas, hasDomains) {
         },
         'aria-pressed': String(isPaused),
       }, !isPaused ? 'Pause' : missed > 0 ? `Continue (${number(missed)} new)` : 'Continue'),
-      h('button', { key: 'save', onclick: () => logs.save() }, 'Download'),
+      h('button', { key: 'save', onclick: download }, 'Download'),
     ),
     limits(logs),
     h(

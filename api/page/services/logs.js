@@ -236,22 +236,18 @@ export class Logs {
     return this.isPaused ? this.lines.filter((line) => line.time > (this.#shown.at(-1)?.time ?? '')).length : 0;
   }
 
-  /** All lines of the chosen source and period. */
+  /** Downloads all lines of the chosen source and period. If a request fails, this throws, and there is no file. */
   async save() {
     const { service = this.stack ?? this.services()[0].name, slot } = this.only, rows = [], omitted = new Set();
     for (const path of this.#paths({ tail: 'all', since: this.#since, pages: true }, this.only)) {
-      try {
-        for await (const { metadata, results } of pages(path, this.#end.signal)) {
-          for (const line of results) {
-            rows.push({
-              time: line.time,
-              text: `${[line.time, line.name, this.origins.of(line)].filter(Boolean).join(' ')} ${line.text}\n`,
-            });
-          }
-          for (const omission of metadata.omitted ?? []) omitted.add(omission);
+      for await (const { metadata, results } of pages(path, this.#end.signal)) {
+        for (const line of results) {
+          rows.push({
+            time: line.time,
+            text: `${[line.time, line.name, this.origins.of(line)].filter(Boolean).join(' ')} ${line.text}\n`,
+          });
         }
-      } catch (error) {
-        omitted.add(error.message);
+        for (const omission of metadata.omitted ?? []) omitted.add(omission);
       }
     }
     const texts = [

@@ -31,15 +31,23 @@ function warningsOf({ risks = [], dangers = [] }) {
   return [...new Set([...risks, ...sentences])];
 }
 
+/** A warning if the target of a rollback did not work. */
+function warnOfOutcome(target, outcome) {
+  const { level, word } = outcomeOf(outcome);
+  return level === 'bad' ? [`${target} ${word} when it was deployed. That may happen again.`] : [];
+}
+
 /** Without a `release`, the stack returns to the newest one that worked. */
 export async function stackRollback({ actions, cluster }, stack, release) {
   const query = release ? `?to_release=${release}` : '';
-  const plan = await ask(`/clusters/${cluster}/stacks/${encodeURIComponent(stack)}/rollback${query}`);
+  const path = `/clusters/${cluster}/stacks/${encodeURIComponent(stack)}`;
+  const [plan, { results: releases }] = await Promise.all([ask(`${path}/rollback${query}`), ask(`${path}/releases`)]);
   const { remarks = [], kept = [], expired = [] } = plan;
   const changes = changesOf(plan, stack);
   const target = plan.release ? `release ${plan.release}` : 'its previous deployment';
   if (!changes.length) throw new Error([`Stack ${stack} already runs ${target}.`, ...remarks].join(' '));
-  const warnings = warningsOf(plan);
+  const { outcome } = releases.find(({ number }) => number === plan.release) ?? {};
+  const warnings = [...warnOfOutcome(`Release ${plan.release}`, outcome), ...warningsOf(plan)];
   return {
     title: `Roll stack ${stack} back to ${target}?`,
     warnings,
@@ -99,7 +107,10 @@ export async function serviceRollback({ actions, cluster }, name) {
     isCode: true,
     confirm: `Roll back ${name}`,
     linesFor,
-    warningsFor: (value) => warningsOf(choices.get(value).plan),
+    warningsFor: (value) => {
+      const { version, plan } = choices.get(value);
+      return [...warnOfOutcome('This version', version?.outcome), ...warningsOf(plan)];
+    },
     requestsFor: (value) => [actions.rollBack(name, service.version, choices.get(value).body)],
   };
 }

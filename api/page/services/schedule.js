@@ -38,7 +38,7 @@ export function scheduleView(app, { name, stack, isStopped, isSuspended }, { cro
     h('span', { class: 'space' }),
     isBlocked &&
       h('button', changing(app, { key: 'replace', onclick: () => app.ask.replaceRun(name) }, stack), 'Replace run…'),
-    !isStopped && !isBlocked &&
+    !isStopped && !isSuspended && !isBlocked &&
       h('button', changing(app, { onclick: () => app.run(app.actions.runNow(name)) }, stack), 'Run now'),
   );
 }

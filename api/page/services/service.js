@@ -81,14 +81,14 @@ function actions(app, service, { spec = {} }, canRollBack) {
   const isReal = Boolean(spec.image || spec.command); // the services of a stack are changed with its file
   const scale = (event) => {
     submitted(event);
-    app.ask.scale(name, Number(event.target.elements.wanted.value));
+    app.ask.scale(name, event.target.elements.wanted.valueAsNumber);
   };
   const button = (text, ask, props, owner) =>
     h('button', changing(app, { key: text, onclick: ask, ...props }, owner), text);
   return h(
     'div',
     { class: 'actions' },
-    isActive &&
+    (isActive || service.isSuspended) &&
       h(
         'form',
         { key: name, onsubmit: scale },

@@ -3,12 +3,16 @@
 import { h } from '../base/draw.js';
 
 const VARIABLE = /\$(?:\$|([a-z_]\w*)|\{([a-z_]\w*)(?::?([-?+])([^{}]*))?)/gi; // $$ is a dollar sign
-const COMMENT = /(^|\s)#.*/g;
+const QUOTED_OR_COMMENT = /(?<=^|[\s:,[{])(?:("(?:\\.|[^"\\\n])*"|'[^'\n]*')|(?<!\S)#.*)/g;
+
+/** A YAML text with spaces in place of its comments. */
+export const withoutComments = (text) =>
+  text.replace(QUOTED_OR_COMMENT, (found, quoted) => quoted ?? ' '.repeat(found.length));
 
 /** Each variable of the text once, with its default value, or the message for whoever omits it. */
 export function variablesOf(text) {
   const found = new Map();
-  for (const [, plain, name = plain, how, word = ''] of text.replace(COMMENT, '').matchAll(VARIABLE)) {
+  for (const [, plain, name = plain, how, word = ''] of withoutComments(text).matchAll(VARIABLE)) {
     if (!name) continue;
     const known = found.get(name) ?? { name, standard: '', message: '', isNeeded: false };
     found.set(name, {

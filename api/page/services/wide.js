@@ -3,7 +3,7 @@
 import { h } from '../base/draw.js';
 import { bar, commandLine, helpDialog, MARKS } from '../base/frame.js';
 import { linksTo, severe } from '../problems/problems.js';
-import { questionView } from './questions.js';
+import { questionView } from './question_view.js';
 import { labelledCommand, remedy } from '../problems/remedies.js';
 import { server } from '../base/rest.js';
 import { verdict } from '../base/words.js';

@@ -17,6 +17,8 @@ export class NodeSteps {
   #leader = null; // the claim that the scenario has imitated
   #hasLeader = false; // whether a step has waited for one since links changed
   #lastFault_ns = -Infinity;
+  #created; // how many nodes the scenario has had
+  #removed = new Set();
   #drains = []; // those that last: {node, step, since_ns}
 
   /** `model` is the cluster before the first action. */
@@ -25,6 +27,7 @@ export class NodeSteps {
     const names = [...new Set([...voters, ...all])].slice(0, MAX_NODES);
     this.names = new Map(names.map((name, i) => [name, `node_${i}`]));
     this.#script = script;
+    this.#created = names.length;
   }
 
   /** What each verb adds to the script, for its argument in an action. */
@@ -33,6 +36,18 @@ export class NodeSteps {
       need(this.#canTransfer(node), 'the simulation may have a leader that cannot reach this node');
       this.#script.add({ transfer: this.nameOf(node) });
       this.#leader = { node };
+    },
+    add: (_, { answer }) => {
+      const name = `node_${this.#created++}`;
+      this.names.set(answer.id, name);
+      this.#removed.delete(answer.id);
+      this.#script.add({ add: name, within: '30s' });
+    },
+    remove: (node) => {
+      this.#script.add({ remove: this.nameOf(node), within: '1m' });
+      this.#removed.add(node);
+      this.#hasLeader = false;
+      if (this.#leader?.node === node) this.#leader = null;
     },
     label: (labels) => {
       const byNode = Object.entries(labels).map(([node, changes]) => [this.nameOf(node), changes]);
@@ -64,12 +79,14 @@ export class NodeSteps {
 
   /** Returns the name of a node in the scenario. */
   nameOf(name) {
-    need(this.names.has(name), `the scenario lacks ${name}`);
+    need(this.#has(name), `the scenario lacks ${name}`);
     return this.names.get(name);
   }
 
+  #has = (name) => this.names.has(name) && !this.#removed.has(name);
+
   get #voters() {
-    return [...this.names.keys()].slice(0, MAX_VOTERS);
+    return [...this.names.keys()].filter(this.#has).slice(0, MAX_VOTERS);
   }
 
   #areLinked = (a, b) => !this.#cuts.has(link(a, b)) && !this.#cuts.has(link(b, a));
@@ -129,11 +146,12 @@ export class NodeSteps {
 
   /** Adds steps for the links that were cut or restored elsewhere. */
   imitateCuts(model) {
-    const cuts = [...model.cuts].filter((cut) => cut.split(' ').every((name) => this.names.has(name)));
+    const cuts = [...model.cuts].filter((cut) => cut.split(' ').every(this.#has));
     const changes = {
       cut: cuts.filter((cut) => !this.#cuts.has(cut)),
       restore: [...this.#cuts].filter((cut) => !model.cuts.has(cut)),
     };
+    changes.restore = changes.restore.filter((cut) => cut.split(' ').every(this.#has));
     this.#cuts = new Set(cuts);
     for (const [verb, links] of Object.entries(changes)) {
       if (!links.length) continue;

@@ -33,7 +33,7 @@ export class ServiceSteps {
       this.#rollBack({ rollback_stack: { of: stack, confirm: true } }, () => this.#deploy(stack, answer.services)),
     scale: (name, { action }) => {
       const { spec } = this.#service(name), { min = 1, max } = spec.autoscale ?? { min: 0, max: Infinity };
-      spec.replicas = Math.max(min, Math.min(max, action.body.replicas));
+      spec.replicas = Math.max(min, Math.min(max, action.replicas));
       this.#script.add({ scale: { [name]: spec.replicas } });
     },
     restart_service: (name) => {
